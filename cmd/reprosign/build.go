@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/localbuild"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 	"github.com/reprosign/reprosign/internal/status/reason"
@@ -185,7 +186,7 @@ func (a *app) printBuilds(r *localbuild.Result) error {
 		if r.Systems.Advice != "" {
 			a.Hintf("%s", r.Systems.Advice)
 		}
-		a.showProgress().Report(r.Findings)
+		submit.Report(a.showProgress(), r.Findings)
 		return a.printShipped(r)
 	}
 

@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/format/archivediff"
-	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -131,7 +131,7 @@ func (a *app) addUncountedNote(ctx context.Context, conn *bus.Conn, x *query.Exp
 	if err != nil { // The rest of the explanation needs no trust file.
 		return
 	}
-	if note := publisher.ExplainUncounted(&p.Policy, x.Release.Suite, file); note != "" {
+	if note := signindex.ExplainUncounted(&p.Policy, x.Release.Suite, file); note != "" {
 		x.Notes = append(x.Notes, note)
 	}
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 )
 
 func (a *app) fetchCommand() *cobra.Command {
-	w := waitFlags{WaitOptions: publisher.WaitOptions{Until: bus.StateSigned}}
+	w := waitFlags{WaitOptions: submit.WaitOptions{Until: bus.StateSigned}}
 	cmd := &cobra.Command{
 		Use:   "fetch RELEASE…",
 		Short: "Download the files of releases, with their signatures and evidence",
@@ -47,7 +47,7 @@ The files come from a rebuilder that built them, through the coordinators. The f
 				return err
 			}
 			// The last argument is false because fetching does not need the newest policy.
-			if err := a.connectClient(ctx, c, false); err != nil {
+			if err := a.connectClient(ctx, c.Client, false); err != nil {
 				return err
 			}
 			defer c.Conn.Close()

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/publisher/repohook"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
 func (a *app) hookCommand() *cobra.Command {
@@ -102,7 +103,7 @@ func (a *app) withHook(cmd *cobra.Command, action func(context.Context, *repohoo
 		signer := &repohook.PublisherSigner{
 			Connect: connect,
 			Trust:   a.trust,
-			Report:  func(r *publisher.IndexResult) error { return a.printIndex(r, "text") },
+			Report:  func(r *signindex.Result) error { return a.printIndex(r, "text") },
 			Name:    signFlags.name,
 		}
 		defer signer.Close()

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -56,7 +56,7 @@ func (p *publisherFixture) wantSignedSuite(t *testing.T, suite string, names ...
 	in := func(name string) string { return filepath.Join(suite, name) }
 	p.run(t, failure.OK, "verify", in("InRelease"), in("InRelease.evidence.json"), "--signature", in("Release.gpg"))
 	p.run(t, failure.OK, "verify", in("Release"), in("InRelease.evidence.json"))
-	if _, err := publisher.ReadIndex(in("Release")); err != nil {
+	if _, err := signindex.Read(in("Release")); err != nil {
 		t.Fatal(err)
 	}
 	list := string(read(t, in("main/binary-amd64/Packages")))

@@ -106,7 +106,7 @@ func (a *app) importArchives(ctx context.Context, o importer.Options, args []str
 	}
 	c.Urgent = urgent
 	// The last argument makes the client fetch the newest policy.
-	if err := a.connectClient(ctx, c, true); err != nil {
+	if err := a.connectClient(ctx, c.Client, true); err != nil {
 		return err
 	}
 	defer c.Conn.Close()

@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
 func (a *app) indexCommand() *cobra.Command {
@@ -30,7 +31,7 @@ const minRemoteTimeout = 15 * time.Second
 
 // indexSignFlags holds the flags of commands that check an index or request its signature.
 type indexSignFlags struct {
-	name    publisher.IndexName
+	name    signindex.Name
 	wait    bool
 	timeout time.Duration
 }
@@ -59,19 +60,19 @@ func (a *app) indexClient(ctx context.Context, flags indexSignFlags) (*publisher
 	a.setDeadline(&flags.timeout)
 	c.AwaitPackages = flags.wait
 	c.RemoteTimeout = max(flags.timeout, minRemoteTimeout)
-	if err := a.connectClient(ctx, c, true); err != nil {
+	if err := a.connectClient(ctx, c.Client, true); err != nil {
 		return nil, err
 	}
-	return c, nil
+	return c.Client, nil
 }
 
-// indexAction is a method of publisher.Client that checks or signs an index.
-type indexAction func(*publisher.Client, context.Context, *publisher.Index, publisher.IndexTarget) (*publisher.IndexResult, error)
+// indexAction checks or signs an index.
+type indexAction func(context.Context, *publisher.Client, *signindex.Index, signindex.Target) (*signindex.Result, error)
 
 // withIndex reads the index in file, connects, applies action to the index, and prints the
 // verdict.
 func (a *app) withIndex(ctx context.Context, file string, flags indexSignFlags, output string, action indexAction) error {
-	index, err := publisher.ReadIndex(file)
+	index, err := signindex.Read(file)
 	if err != nil {
 		return err
 	}
@@ -81,11 +82,11 @@ func (a *app) withIndex(ctx context.Context, file string, flags indexSignFlags, 
 	}
 	defer c.Conn.Close()
 	defer a.watchHealth(ctx, c.Conn)()
-	target, err := c.ChooseIndex(index, flags.name)
+	target, err := signindex.Choose(c, index, flags.name)
 	if err != nil {
 		return err
 	}
-	result, err := action(c, ctx, index, target)
+	result, err := action(ctx, c, index, target)
 	return errors.Join(a.printIndex(result, output), err)
 }
 
@@ -129,7 +130,7 @@ The exit status is the same as for reprosign index sign: 0 if the index would be
   reprosign index check core.db.tar.gz --suite core --index core -o json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
-			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).CheckIndex)
+			return a.withIndex(ctx, args[0], s, output, signindex.Check)
 		}),
 	}
 	s.defineNameFlags(cmd)
@@ -139,7 +140,7 @@ The exit status is the same as for reprosign index sign: 0 if the index would be
 	return cmd
 }
 
-func indexDocumentOf(r *publisher.IndexResult) indexDocument {
+func indexDocumentOf(r *signindex.Result) indexDocument {
 	d := indexDocument{
 		Schema: "reprosign/index/v1", Suite: r.Suite, Index: r.Index, SHA256: r.SHA256, Request: r.Request,
 		Problems: []string{}, Uncovered: []string{}, Written: r.Written, Unlisted: r.Left, Changes: r.Changes,
@@ -170,7 +171,7 @@ func indexDocumentOf(r *publisher.IndexResult) indexDocument {
 // printIndex prints the verdict on an index in the format output. The text has the counts,
 // the refused and the other uncovered packages, the changes, and the written files.
 // printIndex prints nothing if r is nil.
-func (a *app) printIndex(r *publisher.IndexResult, output string) error {
+func (a *app) printIndex(r *signindex.Result, output string) error {
 	p := indexPrinter{app: a, output: output}
 	defer p.flush()
 	return p.print(r)
@@ -185,7 +186,7 @@ type indexPrinter struct {
 	written []string // files of the last result, not printed yet
 }
 
-func (p *indexPrinter) print(r *publisher.IndexResult) error {
+func (p *indexPrinter) print(r *signindex.Result) error {
 	if r == nil {
 		return nil
 	}
@@ -211,7 +212,7 @@ func (p *indexPrinter) flush() {
 
 // printVerdict prints the counts, the refused and uncovered packages, and the changes of r.
 // [indexDocument] explains the counts. It leaves the written files to [indexPrinter].
-func (a *app) printVerdict(r *publisher.IndexResult) {
+func (a *app) printVerdict(r *signindex.Result) {
 	d := indexDocumentOf(r)
 	// The signer did not judge the packages, so there are no counts.
 	if r.Verdict == nil {
@@ -296,7 +297,7 @@ If packages are not decided yet, the command fails with exit status 3. With --wa
   reprosign index sign core.db.tar.gz --wait --timeout=2h`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
-			return a.withIndex(ctx, args[0], s, output, (*publisher.Client).CheckAndSignIndex)
+			return a.withIndex(ctx, args[0], s, output, signindex.CheckAndSign)
 		}),
 	}
 	s.define(cmd)

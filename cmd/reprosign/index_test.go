@@ -26,7 +26,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -413,7 +413,7 @@ func TestIndexSignWaitsForPackages(t *testing.T) {
 func TestWaitTakesTheListedPackagesOfAnIndex(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t, policy.IndexApt)
-	found, err := publisher.ExpandTargets([]string{p.release(t, "")}, false)
+	found, err := submit.ExpandTargets([]string{p.release(t, "")}, false)
 	targets := found.List
 	if err != nil || len(targets) != 4000 || targets[7].Given != "pool/p7_1_amd64.deb" || targets[7].Digest != sha256.Sum256([]byte{7, 0}) {
 		t.Errorf("%d targets, %v", len(targets), err)

@@ -7,13 +7,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/console"
-	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/publisher/remote"
+	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
 func (a *app) publishCommand() *cobra.Command {
 	var signFlags indexSignFlags
-	var publication publisher.Publication
+	var publication publish.Publication
 	var output string
 	var prune time.Duration
 	var yes bool
@@ -123,7 +124,7 @@ reprosign trust export --url writes a .repo file.`,
 			hasResult := false
 			printer := indexPrinter{app: a, output: output}
 			defer printer.flush()
-			err = c.PublishAll(ctx, publication, func(result *publisher.IndexResult) error {
+			err = publish.All(ctx, c, publication, func(result *signindex.Result) error {
 				hasResult = true
 				return printer.print(result)
 			})

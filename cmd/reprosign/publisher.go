@@ -14,13 +14,14 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/mistake"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 )
 
 // longWait is the timeout that a negative --timeout stands for.
 const longWait = 7 * 24 * time.Hour
 
 // newPublisher returns a client with the publisher's key. It is not connected yet.
-func (a *app) newPublisher() (*publisher.Client, error) {
+func (a *app) newPublisher() (*submit.Client, error) {
 	if a.settings.Role != string(bus.RolePublisher) {
 		return nil, failure.Usagef("role is %q; only publishers submit", a.settings.Role)
 	}
@@ -37,16 +38,16 @@ func (a *app) newPublisher() (*publisher.Client, error) {
 	c := a.newClient()
 	c.Key = key
 	if !a.noSourceCheck {
-		c.Sources = &publisher.SourceCheck{}
+		c.Sources = &submit.SourceCheck{}
 	}
 	return c, nil
 }
 
 // newClient returns a client without a key. It is not connected yet.
-func (a *app) newClient() *publisher.Client {
-	return &publisher.Client{
-		Name: a.settings.Name, CheckRecipe: backends.Check, Invocation: a.invocation(),
-		Progress: a.showProgress(), WatchWork: a.display != nil, Agents: new(query.MissingAgents),
+func (a *app) newClient() *submit.Client {
+	return &submit.Client{
+		Client:      &publisher.Client{Name: a.settings.Name, Invocation: a.invocation(), Progress: a.showProgress()},
+		CheckRecipe: backends.Check, WatchWork: a.display != nil, Agents: new(query.MissingAgents),
 	}
 }
 
@@ -85,7 +86,7 @@ func (a *app) sourceCheckFlag(cmd *cobra.Command) {
 }
 
 // archiveFlags defines the flags of commands that read package archives.
-func archiveFlags(cmd *cobra.Command, o *publisher.ArchiveOptions) {
+func archiveFlags(cmd *cobra.Command, o *submit.ArchiveOptions) {
 	cmd.Flags().StringVar(&o.Keyring, "archive-keyring", "", "file with the certificates of the package archives (default apt's, and archives.keyring beside the trust file)")
 	cmd.Flags().StringVar(&o.Cache, "cache", "", "directory for downloaded lists of packages (default reprosign in the user's cache directory)")
 	cmd.Flags().StringVar(&o.Packaging, "packaging", "", "for pkg:alpm/…: directory with the package's PKGBUILD, or URL of a .tar.gz with it, in which {base} and {tag} stand for name and version")

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 )
 
 func (a *app) retryCommand() *cobra.Command {
@@ -33,7 +33,7 @@ Only the publisher who made the old request can do this, with the same key. A wi
 			}
 			// The check of the sources needs the policy, which names the archive snapshots
 			// from which they may be downloaded.
-			if err := a.connectClient(ctx, c, c.Sources != nil && a.settings.Trust != ""); err != nil {
+			if err := a.connectClient(ctx, c.Client, c.Sources != nil && a.settings.Trust != ""); err != nil {
 				return err
 			}
 			defer c.Conn.Close()
@@ -45,7 +45,7 @@ Only the publisher who made the old request can do this, with the same key. A wi
 			if err != nil {
 				return err
 			}
-			return a.followSubmitted(ctx, c, publisher.Batch{Releases: []publisher.Submitted{s}}, flags)
+			return a.followSubmitted(ctx, c, submit.Batch{Releases: []submit.Submitted{s}}, flags)
 		}),
 	}
 	flags.define(cmd)

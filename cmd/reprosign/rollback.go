@@ -8,12 +8,12 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/rollback"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
 func (a *app) rollbackCommand() *cobra.Command {
-	var request admin.Rollback
+	var request rollback.Options
 	var signFlags indexSignFlags
 	var yes bool
 	cmd := &cobra.Command{
@@ -60,7 +60,7 @@ The command requires a publisher's configuration. Without --key, it uses the adm
 			if request.Keys == nil {
 				request.OwnKeys = a.ownAdminKeys(c.Policy)
 			}
-			return a.confirmingAdminClient(yes).RollBack(ctx, c, request, func(result *publisher.IndexResult) error { return a.printIndex(result, "text") })
+			return rollback.Run(ctx, a.confirmingAdminClient(yes), c, request, func(result *signindex.Result) error { return a.printIndex(result, "text") })
 		}),
 	}
 	cmd.Flags().StringVar(&request.Dir, "dir", "", "directory of the repository, if reprosign publish manages it")

@@ -65,12 +65,12 @@ func (a *app) signApproved(ctx context.Context, file string, s approve.Signing) 
 	}
 	a.setDeadline(&s.Timeout)
 	// The argument true also fetches the newest policy.
-	if err := a.connectClient(ctx, c, true); err != nil {
+	if err := a.connectClient(ctx, c.Client, true); err != nil {
 		return nil, err
 	}
 	defer c.Conn.Close()
 	defer a.watchHealth(ctx, c.Conn)()
-	signed, err := approve.Sign(ctx, c, approval, s)
+	signed, err := approve.Sign(ctx, c.Client, approval, s)
 	if err != nil {
 		return nil, err
 	}

@@ -17,13 +17,13 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 )
 
 func (a *app) submitCommand() *cobra.Command {
-	var source publisher.Source
+	var source submit.Source
 	var policyFile, finalVersions string
 	var dryRun, yes, listed bool
 	var flags submitFlags
@@ -116,7 +116,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 				return failure.Usagef("nothing to submit: name a Git tag, a package URL, a .dsc, a .buildinfo or a recipe, or pass --policy")
 			}
 			var err error
-			if source.FinalVersions, err = publisher.ParseFinalVersions(finalVersions); err != nil {
+			if source.FinalVersions, err = submit.ParseFinalVersions(finalVersions); err != nil {
 				return err
 			}
 			if !yes && a.interactive() && console.IsTerminal(a.Stderr) { // the user must see the warnings that precede the question
@@ -168,7 +168,7 @@ queue and the quota, and rebuilders build the release next. This also works for 
 
 // submit requests the releases for source. It then waits for them if flags.wait is set, and
 // otherwise prints their state.
-func (a *app) submit(ctx context.Context, source publisher.Source, flags submitFlags) error {
+func (a *app) submit(ctx context.Context, source submit.Source, flags submitFlags) error {
 	c, err := a.publisherFor(&flags)
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ func (a *app) submit(ctx context.Context, source publisher.Source, flags submitF
 	}
 	// Fetch the newest policy only if this source needs it, because a failure to fetch it
 	// here ends the command.
-	if err := a.connectClient(ctx, c, prepared.NeedsPolicy(a.settings.Trust != "")); err != nil {
+	if err := a.connectClient(ctx, c.Client, prepared.NeedsPolicy(a.settings.Trust != "")); err != nil {
 		return err
 	}
 	defer c.Conn.Close()
@@ -209,7 +209,7 @@ func (a *app) submit(ctx context.Context, source publisher.Source, flags submitF
 	}
 	batch, err := c.SubmitSource(ctx, prepared)
 	// The commit is already signed, with files that differ from the claimed files.
-	if signed, ok := errors.AsType[*publisher.SignedOtherwiseError](err); ok {
+	if signed, ok := errors.AsType[*submit.SignedOtherwiseError](err); ok {
 		a.printClaimDifferences(ctx, c, signed.Release, flags)
 	}
 	if err != nil {

@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 )
 
 // printClaimDifferences prints how the publisher's claim (the files of its own build, in
 // flags.Local) differs from the files that the rebuilders built for release. If a release
 // from Git cannot be compared completely, it suggests the command that builds and compares
 // the files locally.
-func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, release *query.Release, flags submitFlags) {
+func (a *app) printClaimDifferences(ctx context.Context, c *submit.Client, release *query.Release, flags submitFlags) {
 	if len(flags.Local) == 0 {
 		return
 	}
@@ -26,7 +26,7 @@ func (a *app) printClaimDifferences(ctx context.Context, c *publisher.Client, re
 	if err != nil {
 		a.Warnf("your files are not compared with the rebuilders' files: %v", err)
 	}
-	incomplete := err != nil || slices.ContainsFunc(files, func(file publisher.Comparison) bool { return file.Err != nil })
+	incomplete := err != nil || slices.ContainsFunc(files, func(file submit.Comparison) bool { return file.Err != nil })
 	if !incomplete || release.Git == nil {
 		return
 	}

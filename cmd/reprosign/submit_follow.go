@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/publisher/importer"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
@@ -61,7 +61,7 @@ func urgentFlag(cmd *cobra.Command, urgent *bool) {
 
 // publisherFor validates flags, and returns an unconnected client that is configured for
 // them.
-func (a *app) publisherFor(flags *submitFlags) (*publisher.Client, error) {
+func (a *app) publisherFor(flags *submitFlags) (*submit.Client, error) {
 	var trust evidence.Trust
 	var err error
 	switch {
@@ -91,7 +91,7 @@ func (a *app) publisherFor(flags *submitFlags) (*publisher.Client, error) {
 // followSubmitted waits for the releases in batch if --wait is set. Otherwise it prints
 // their current state, which may be final, because the same request may have been submitted
 // long ago.
-func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, batch publisher.Batch, flags submitFlags) error {
+func (a *app) followSubmitted(ctx context.Context, c *submit.Client, batch submit.Batch, flags submitFlags) error {
 	if flags.wait {
 		c.SetTimeout(flags.timeout) // downloads and uploads do not count
 		// Wait does more than wait: it may request further builds of a published package
@@ -130,7 +130,7 @@ func (a *app) followSubmitted(ctx context.Context, c *publisher.Client, batch pu
 // release of a .dsc ended in conflict because the publisher's own files (its claim) differ
 // from the rebuilders' files, it instead returns an error that advises building the package
 // as the rebuilders do, and submitting it again.
-func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r publisher.WaitResult) error {
+func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r submit.WaitResult) error {
 	release := r.Release
 	if s.dsc == "" || release == nil || release.State != bus.StateConflict || release.Code.Kind != policy.ReasonClaimDiffers {
 		return r.Err
@@ -152,7 +152,7 @@ func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r publisher.Wa
 
 // printSubmitted prints the id and state of the submitted release s. If status is nil,
 // statusErr is the reason. It returns an error if the release has ended unsigned.
-func (a *app) printSubmitted(s publisher.Submitted, status *bus.ReleaseStatus, statusErr error, output string) error {
+func (a *app) printSubmitted(s submit.Submitted, status *bus.ReleaseStatus, statusErr error, output string) error {
 	doc := submitDocument{Schema: schemaSubmit, Release: s.Release, Request: s.Request, Attempt: s.Attempt}
 	var release *query.Release
 	if status != nil {

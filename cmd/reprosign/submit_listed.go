@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 )
 
 // submitListed implements submit --listed. It requests rebuilds of the project's versions
 // that the signed indexes list.
-func (a *app) submitListed(ctx context.Context, s publisher.Source, flags submitFlags) error {
+func (a *app) submitListed(ctx context.Context, s submit.Source, flags submitFlags) error {
 	c, err := a.publisherFor(&flags)
 	if err != nil {
 		return err
@@ -17,7 +17,7 @@ func (a *app) submitListed(ctx context.Context, s publisher.Source, flags submit
 	if err != nil {
 		return err
 	}
-	if err := a.connectClient(ctx, c, true); err != nil {
+	if err := a.connectClient(ctx, c.Client, true); err != nil {
 		return err
 	}
 	defer c.Conn.Close()

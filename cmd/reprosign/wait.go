@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 )
 
 // awaitableStates are the values of --for.
@@ -19,7 +19,7 @@ var awaitableStates = stateNames(bus.StateAgreed, bus.StateLogged, bus.StateSign
 
 // waitFlags holds the flags of commands that wait for releases.
 type waitFlags struct {
-	publisher.WaitOptions
+	submit.WaitOptions
 
 	timeout time.Duration
 	output  string
@@ -64,7 +64,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 			if c.Trust, err = a.prepareWait(&w); err != nil {
 				return err
 			}
-			targets, err := publisher.ExpandTargets(args, all)
+			targets, err := submit.ExpandTargets(args, all)
 			for _, path := range targets.Skipped {
 				a.Warnf("skipping %s: it is not a package or a program", path)
 			}
@@ -76,7 +76,7 @@ $GITHUB_STEP_SUMMARY. For the exit status see reprosign help exit-codes.` + rele
 			}
 			w.Directories = targets.Directories
 			// The last argument is false because waiting does not need the newest policy.
-			if err := a.connectClient(ctx, c, false); err != nil {
+			if err := a.connectClient(ctx, c.Client, false); err != nil {
 				return err
 			}
 			defer c.Conn.Close()

@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -26,10 +27,10 @@ func waitForHeld(t *testing.T, w *fixture, request attest.Digest) []*attest.Enve
 	defer conn.Close()
 
 	ended := make(chan struct{})
-	c := publisher.Client{Conn: conn, Name: "publisher", Key: w.Publisher, Deadline: time.Now().Add(waitTimeout)}
+	c := submit.Client{Client: &publisher.Client{Conn: conn, Name: "publisher", Key: w.Publisher, Deadline: time.Now().Add(waitTimeout)}}
 	go func() {
 		defer close(ended)
-		c.Wait(t.Context(), []query.Target{query.Submitted(w.first.ID, request)}, publisher.WaitOptions{Until: "signed", WithdrawHeld: true})
+		c.Wait(t.Context(), []query.Target{query.Submitted(w.first.ID, request)}, submit.WaitOptions{Until: "signed", WithdrawHeld: true})
 	}()
 	<-server.waits // The client waits only after it has dealt with the dissent.
 	testkit.Check(t, server.set(t, "withdrawn"))

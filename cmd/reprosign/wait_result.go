@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/level"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -50,7 +50,7 @@ type waitResultDocument struct {
 	Files      []string       `json:"files,omitzero"` // the artifacts in the directory of --out
 }
 
-func waitResultOf(r publisher.WaitResult) waitResultDocument {
+func waitResultOf(r submit.WaitResult) waitResultDocument {
 	d := waitResultDocument{
 		Target: words.Plain(r.Target.Given), Met: r.Err == nil, Verified: r.Report != nil, Caveats: append([]string{}, r.Caveats()...),
 		Exit: exitCode(r.Err), Release: r.Release, Files: r.Files,
@@ -66,7 +66,7 @@ func waitResultOf(r publisher.WaitResult) waitResultDocument {
 
 // printResults prints the result for each target in the format w.output, and returns the
 // most severe error.
-func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
+func (a *app) printResults(w waitFlags, results []submit.WaitResult) error {
 	var failures []error
 	doc := waitDocument{Schema: "reprosign/wait/v1", For: w.Until, Results: []waitResultDocument{}}
 	for _, r := range results {
@@ -82,7 +82,7 @@ func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 		}
 	} else {
 		a.printWait(results)
-		if slices.ContainsFunc(results, publisher.WaitResult.NeedsNewerTrust) {
+		if slices.ContainsFunc(results, submit.WaitResult.NeedsNewerTrust) {
 			a.hintReplacingTrust()
 		}
 	}
@@ -96,7 +96,7 @@ func (a *app) printResults(w waitFlags, results []publisher.WaitResult) error {
 
 // printWait prints a line for each target that reached the awaited state. Several targets
 // may name the same release, but its votes and each of its caveats are printed only once.
-func (a *app) printWait(results []publisher.WaitResult) {
+func (a *app) printWait(results []submit.WaitResult) {
 	printedCaveats := map[attest.Digest][]string{} // by release
 	for _, r := range results {
 		if r.Err != nil {
@@ -131,7 +131,7 @@ func (a *app) printStored(paths []string) {
 }
 
 // printVotes prints who agreed on a verified release and who did not, and the release's page.
-func (a *app) printVotes(r publisher.WaitResult) {
+func (a *app) printVotes(r submit.WaitResult) {
 	agreement := r.Agreement()
 	if r.Release.Page != "" {
 		agreement += "; see " + r.Release.Page
@@ -231,7 +231,7 @@ func (a *app) inquiry(conn *bus.Conn) query.Inquiry {
 // explainResults adds the likely cause and the dashboard page to the results of releases
 // that will not be signed. The cause comes from a comparison of the differing files, for
 // which it waits at most [query.ComparisonWait], and not beyond the client's deadline.
-func (a *app) explainResults(ctx context.Context, c *publisher.Client, results []publisher.WaitResult) []publisher.WaitResult {
+func (a *app) explainResults(ctx context.Context, c *submit.Client, results []submit.WaitResult) []submit.WaitResult {
 	timeout := max(0, min(query.ComparisonWait, time.Until(c.Deadline)))
 	ctx, cancel := context.WithTimeout(ctx, timeout+inquiryTimeout)
 	defer cancel()
@@ -252,7 +252,7 @@ func (a *app) explainResults(ctx context.Context, c *publisher.Client, results [
 
 // linkResults adds the dashboard page to each verified release, unless the output is JSON.
 // Errors are ignored, because they only leave the links out.
-func (a *app) linkResults(ctx context.Context, c *publisher.Client, w waitFlags, results []publisher.WaitResult) {
+func (a *app) linkResults(ctx context.Context, c *submit.Client, w waitFlags, results []submit.WaitResult) {
 	if w.output == "json" {
 		return
 	}

@@ -26,7 +26,7 @@ type NewestTrust struct {
 // NewestTrust downloads the coordinator's policies, and verifies their chain from c.Trust.
 // If that fails, it warns and falls back to c.Trust.
 func (c *Client) NewestTrust(ctx context.Context) (*NewestTrust, error) {
-	trust, err := c.followPolicies(ctx)
+	trust, err := c.FollowPolicies(ctx)
 	if err != nil {
 		c.Progress.Warnf("the files may not verify with the newest keys and trust file, because the newest policy is unavailable: %v", err)
 		trust = c.Trust
@@ -38,9 +38,9 @@ func (c *Client) NewestTrust(ctx context.Context) (*NewestTrust, error) {
 	return &NewestTrust{client: c, trust: trust, chain: chain}, nil
 }
 
-// followPolicies downloads the coordinator's policies, and returns c.Trust advanced to the
+// FollowPolicies downloads the coordinator's policies, and returns c.Trust advanced to the
 // newest policy.
-func (c *Client) followPolicies(ctx context.Context) (evidence.Trust, error) {
+func (c *Client) FollowPolicies(ctx context.Context) (evidence.Trust, error) {
 	reply, err := c.Conn.Policies(ctx, bus.PolicyRequest{})
 	if err != nil {
 		return evidence.Trust{}, err
@@ -53,9 +53,9 @@ func (c *Client) followPolicies(ctx context.Context) (evidence.Trust, error) {
 // Policy returns the newest policy.
 func (n *NewestTrust) Policy() *policy.Version { return n.chain.Newest() }
 
-// preferred returns the fingerprints of the certificates whose signatures are written
+// Preferred returns the fingerprints of the certificates whose signatures are written
 // beside the files of r's release, best first.
-func (n *NewestTrust) preferred(r *evidence.Report) []string {
+func (n *NewestTrust) Preferred(r *evidence.Report) []string {
 	return export.PreferredIn(n.chain, r)
 }
 
@@ -68,7 +68,7 @@ func (n *NewestTrust) preferred(r *evidence.Report) []string {
 // decides whether evidence is accepted.
 func (n *NewestTrust) AddProof(ctx context.Context, subject string, data []byte) ([]byte, error) {
 	c := n.client
-	proven, err := c.prover(c.Deadline).WithProof(ctx, data, n.checkWithBothTrusts)
+	proven, err := c.Prover(c.Deadline).WithProof(ctx, data, n.checkWithBothTrusts)
 	if errors.Is(err, evidence.ErrNotVerified) {
 		c.Progress.Warnf("users with the newest trust file cannot verify %s, so ask the admins before you publish it: %v", subject, err)
 		return data, nil

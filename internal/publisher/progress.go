@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
-	"sync"
 
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/query"
@@ -53,37 +51,6 @@ func (p Progress) send(kind EventKind, subject, text string) {
 	}
 }
 
-// withoutRepeats returns a Progress that passes each note, hint and warning to p only once.
-// Messages would repeat because the indexes of one repository share some, and because a
-// publication to a remote writes each index twice, for the check and for the signature.
-func (p Progress) withoutRepeats() Progress {
-	if p == nil {
-		return nil
-	}
-	var sent sync.Map
-	return func(e Event) {
-		if e.Kind == Note || e.Kind == Hint || e.Kind == Warning {
-			if _, wasSent := sent.LoadOrStore(e, true); wasSent {
-				return
-			}
-		}
-		p(e)
-	}
-}
-
-// withRemoteName returns a Progress that replaces copyDir with remote in the text of each
-// event, and passes the event to p. remote is the address of a repository in a bucket or a
-// Git branch, and copyDir is its temporary local copy.
-func (p Progress) withRemoteName(copyDir, remote string) Progress {
-	if p == nil {
-		return nil
-	}
-	return func(e Event) {
-		e.Text = strings.ReplaceAll(e.Text, copyDir, remote)
-		p(e)
-	}
-}
-
 // Activityf sends an [Activity].
 func (p Progress) Activityf(format string, args ...any) {
 	p.send(Activity, "", fmt.Sprintf(format, args...))
@@ -125,4 +92,29 @@ func (p Progress) Hintf(format string, args ...any) { p.send(Hint, "", fmt.Sprin
 // Warnf sends a [Warning].
 func (p Progress) Warnf(format string, args ...any) {
 	p.send(Warning, "", fmt.Sprintf(format, args...))
+}
+
+// progressReader is a reader that sends a [Transfer] event at the first byte and then every
+// 4 MiB, and fails once its context is done.
+type progressReader struct {
+	ctx        context.Context //nolint:containedctx // an io.Reader knows no contexts
+	from       io.Reader
+	progress   Progress
+	label      string
+	done, size int64
+}
+
+// Read implements [io.Reader].
+func (r *progressReader) Read(b []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	const step = 4 << 20
+	n, err := r.from.Read(b)
+	before := r.done
+	r.done += int64(n)
+	if n > 0 && (before == 0 || before/step != r.done/step) {
+		r.progress.Transfer(r.label, r.done, r.size)
+	}
+	return n, err
 }

@@ -34,43 +34,29 @@ type File struct {
 
 	Path string
 
-	content  []byte // if not nil, the content to upload instead of the file at Path
-	isSource bool   // a recipe names the file, so its upload is reported to the user
-	absent   error  // if the file is missing locally, the error to return when its upload is needed
+	Content  []byte // if not nil, the content to upload instead of the file at Path
+	IsSource bool   // a recipe names the file, so its upload is reported to the user
+	Absent   error  // if the file is missing locally, the error to return when its upload is needed
 }
 
-func repositoryFile(content []byte) bus.RepositoryFile {
+// RepositoryFile returns the digest and size of content.
+func RepositoryFile(content []byte) bus.RepositoryFile {
 	return bus.RepositoryFile{SHA256: attest.SHA256(content), Size: int64(len(content))}
 }
 
-func repositoryFilesOf(files []File) (named []bus.RepositoryFile) {
+// RepositoryFilesOf returns the digests and sizes of files.
+func RepositoryFilesOf(files []File) (named []bus.RepositoryFile) {
 	for _, f := range files {
 		named = append(named, f.RepositoryFile)
 	}
 	return named
 }
 
-// distinct returns files without duplicates and without empty files, which rebuilders
-// create themselves. Among duplicates it prefers a file that exists locally.
-func distinct(files []File) []File {
-	var kept []File
-	for _, f := range files {
-		switch at := slices.IndexFunc(kept, func(k File) bool { return k.RepositoryFile == f.RepositoryFile }); {
-		case f.Size == 0:
-		case at < 0:
-			kept = append(kept, f)
-		case kept[at].absent != nil && f.absent == nil:
-			kept[at] = f
-		}
-	}
-	return kept
-}
-
-// withFiles calls send, which sends a request to the coordinators and returns the digests
+// SendWithFiles calls send, which sends a request to the coordinators and returns the digests
 // of the files that they lack. It uploads the matching elements of files and calls send
 // again, until nothing is missing. It fails if files are still missing after uploadAttempts
 // uploads.
-func (c *Client) withFiles(ctx context.Context, files []File, send func() (missing []attest.Digest, err error)) error {
+func (c *Client) SendWithFiles(ctx context.Context, files []File, send func() (missing []attest.Digest, err error)) error {
 	for uploads := 0; ; uploads++ {
 		missing, err := send()
 		if err != nil || len(missing) == 0 {
@@ -80,29 +66,29 @@ func (c *Client) withFiles(ctx context.Context, files []File, send func() (missi
 			err := fmt.Errorf("%d of %d uploaded files are still missing at the coordinators", len(missing), len(files))
 			return failure.Advise(err, "run the command again")
 		}
-		if err := c.upload(ctx, selectFiles(files, missing)); err != nil {
+		if err := c.Upload(ctx, SelectFiles(files, missing)); err != nil {
 			return err
 		}
 	}
 }
 
-// selectFiles returns the files whose SHA-256 is in digests.
-func selectFiles(files []File, digests []attest.Digest) []File {
+// SelectFiles returns the files whose SHA-256 is in digests.
+func SelectFiles(files []File, digests []attest.Digest) []File {
 	return slices.DeleteFunc(slices.Clone(files), func(f File) bool { return !slices.Contains(digests, f.SHA256) })
 }
 
-// upload sends files to the coordinators in pieces, several at a time.
-func (c *Client) upload(ctx context.Context, files []File) error {
+// Upload sends files to the coordinators in pieces, several at a time.
+func (c *Client) Upload(ctx context.Context, files []File) error {
 	defer c.Progress.Idle()
 	pieces := 0
 	for _, f := range files {
-		if f.absent != nil {
-			return f.absent
+		if f.Absent != nil {
+			return f.Absent
 		}
 		pieces += f.Pieces()
 	}
 	for _, f := range files {
-		if f.isSource {
+		if f.IsSource {
 			c.Progress.Notef("uploading %s to the coordinators", f.Path)
 		}
 	}
@@ -132,8 +118,8 @@ func (c *Client) upload(ctx context.Context, files []File) error {
 
 // piece reads the piece of f with the given number, counted from 0.
 func (f File) piece(number int) (*bus.Piece, error) {
-	var file io.ReaderAt = bytes.NewReader(f.content)
-	if f.content == nil {
+	var file io.ReaderAt = bytes.NewReader(f.Content)
+	if f.Content == nil {
 		stored, err := os.Open(f.Path)
 		if err != nil {
 			return nil, err

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/publisher/keyringdir"
+	"github.com/reprosign/reprosign/internal/release/keyring"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -37,7 +37,7 @@ func (e Environment) withKeyringDefault(checkout gitsource.Target) Environment {
 	if e.None || e.Debian != "" || e.Suite != "" || checkout.Dir == "" {
 		return e
 	}
-	file := filepath.Join(checkout.ProjectDir(), keyringdir.TrustFile)
+	file := filepath.Join(checkout.ProjectDir(), keyring.TrustFile)
 	p, err := policyedit.Read(file)
 	if err != nil {
 		return e // The project may have an unrelated directory called keyring.

@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
@@ -77,7 +77,7 @@ func Init(ctx context.Context, o Options, kind string) (file *scaffold.File, pat
 		o.Progress.Warnf("the checkout has uncommitted changes or untracked files, which are ignored")
 	}
 	if hasKeyring {
-		o.Progress.WarnOfMissingTagKey(os.DirFS(o.Target.ProjectDir()), file.Source)
+		submit.WarnOfMissingTagKey(o.Progress, os.DirFS(o.Target.ProjectDir()), file.Source)
 	}
 	if err := writeSupportFiles(o.Target.ProjectDir(), file.SupportFiles); err != nil {
 		return nil, "", err
@@ -182,7 +182,7 @@ func (o Options) archiveConfig() (archive.Config, error) {
 		return archive.Config{}, failure.InlineAdvice(err)
 	}
 	o.Step("looking up packages of " + archives[0].Name)
-	from := publisher.ArchiveOptions{Cache: o.Cache, Keyring: o.Environment.Keyring, Trust: o.Environment.Policy}
+	from := submit.ArchiveOptions{Cache: o.Cache, Keyring: o.Environment.Keyring, Trust: o.Environment.Policy}
 	return from.Config(archives, packaging.Architecture(runtime.GOARCH), o.Progress), nil
 }
 

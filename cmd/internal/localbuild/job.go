@@ -19,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/archivediff"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
@@ -140,7 +140,7 @@ func (m *machine) openArchives(ctx context.Context, architecture string) (archiv
 		return archive.Config{}, err
 	}
 	m.Step(fmt.Sprintf("environment: packages of %s; their first installation can take minutes", archives[0].Name))
-	o := publisher.ArchiveOptions{Cache: m.Cache, Keyring: m.Environment.Keyring, Trust: m.Environment.Policy}
+	o := submit.ArchiveOptions{Cache: m.Cache, Keyring: m.Environment.Keyring, Trust: m.Environment.Policy}
 	return o.Config(archives, architecture, m.Progress), nil
 }
 
@@ -201,7 +201,7 @@ const (
 // advise returns err with advice for a developer, if there is any. It prefers its own
 // advice to the remedy in report, which is written for the operator of a rebuilder.
 func (j *job) advise(err error, report backend.Report) error {
-	if advised := publisher.AdviseFileName(err); advised != nil {
+	if advised := submit.AdviseFileName(err); advised != nil {
 		return advised
 	}
 	remedy := report.Environment[attest.EnvironmentRemedy]

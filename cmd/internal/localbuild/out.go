@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
@@ -35,7 +36,7 @@ var dottedNumber = regexp.MustCompile(`\d\.\d`)
 // also warns about the first plain file or executable whose name has a different version,
 // or would collide with the next release because it lacks the version.
 func (m *machine) warnOfNames(files attest.Artifacts, job backend.Job) {
-	m.Progress.WarnOfRenamedAssets(job.Recipe, files)
+	submit.WarnOfRenamedAssets(m.Progress, job.Recipe, files)
 	q := attest.Request{Source: job.Source, Version: job.Version, Architecture: job.Architecture, Recipe: job.Recipe}
 	versionedName := regexp.MustCompile(`\A` + regexp.QuoteMeta(job.Source) + `[-_]v?\d+\.\d`)
 	for _, a := range files {

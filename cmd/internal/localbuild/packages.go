@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	packagerepo "github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/release/submit"
 )
 
 // checkPublishable returns an error if one of the built files in dir is a package that
@@ -23,7 +24,7 @@ func (j *job) checkPublishable(files attest.Artifacts, dir string) error {
 		}
 	}
 	if !j.isForClaim() {
-		j.Progress.PreviewPublication(j.work.Recipe, paths)
+		submit.PreviewPublication(j.Progress, j.work.Recipe, paths)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/format/archivediff"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -41,7 +41,7 @@ func (r *Result) ShippedDiffer() (n int) {
 // hashShipped expands the patterns of --compare, and returns the files with their digests.
 // An unreadable file is a usage error, which is detected here to avoid wasting two builds.
 func hashShipped(patterns []string) ([]Shipped, error) {
-	paths, err := publisher.ExpandFiles("--compare", patterns)
+	paths, err := submit.ExpandFiles("--compare", patterns)
 	if err != nil {
 		return nil, failure.New(failure.Usage, err)
 	}

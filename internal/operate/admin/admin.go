@@ -45,8 +45,8 @@ type Client struct {
 	MayRemove func(fingerprint string) bool
 }
 
-// confirm returns an error unless the user agrees, or c.Confirm is nil.
-func (c Client) confirm(ctx context.Context, question string) error {
+// Ask returns an error unless the user agrees, or c.Confirm is nil.
+func (c Client) Ask(ctx context.Context, question string) error {
 	if c.Confirm == nil {
 		return nil
 	}
@@ -63,9 +63,9 @@ func (c Client) confirm(ctx context.Context, question string) error {
 // ErrNotAdmin marks the error for a key that belongs to no admin of the policy.
 var ErrNotAdmin = policyedit.ErrNotAdmin
 
-// loadKey reads the private key of an admin or a publisher from file, and names it as p
+// LoadKey reads the private key of an admin or a publisher from file, and names it as p
 // does. It returns an error if p lists no such key for role.
-func loadKey(file string, p *policy.Version, role attest.Role) (attest.SigningKey, error) {
+func LoadKey(file string, p *policy.Version, role attest.Role) (attest.SigningKey, error) {
 	private, err := config.LoadPrivateKey(file)
 	if err != nil {
 		return attest.SigningKey{}, err

@@ -73,10 +73,10 @@ func TestAKeySignsOnlyInItsOwnRole(t *testing.T) {
 	if err := config.WriteKey(file, evidencetest.Ed25519("publisher publisher")); err != nil {
 		t.Fatal(err)
 	}
-	if key, err := loadKey(file, p, attest.RolePublisher); err != nil || key.Name() != "publisher" {
+	if key, err := LoadKey(file, p, attest.RolePublisher); err != nil || key.Name() != "publisher" {
 		t.Errorf("as publisher: %v", err)
 	}
-	if _, err := loadKey(file, p, attest.RoleAdmin); err == nil {
+	if _, err := LoadKey(file, p, attest.RoleAdmin); err == nil {
 		t.Error("a publisher's key was accepted as an admin's")
 	}
 }

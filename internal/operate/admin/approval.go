@@ -42,7 +42,7 @@ type Approval struct {
 // kind is not among kinds. It returns nil and no error if path is not an approval, because
 // the argument may also be a package file or a digest.
 func readApproval(path string, kinds ...attest.ApprovalKind) (*Approval, error) {
-	a := parseApproval(path)
+	a := ParseApproval(path)
 	if a == nil {
 		return nil, nil
 	}
@@ -52,9 +52,9 @@ func readApproval(path string, kinds ...attest.ApprovalKind) (*Approval, error) 
 	return a, nil
 }
 
-// parseApproval reads an [Approval] of any kind from path, without verifying its
+// ParseApproval reads an [Approval] of any kind from path, without verifying its
 // signatures. It returns nil if path is a pipe, or cannot be read as an approval.
-func parseApproval(path string) *Approval {
+func ParseApproval(path string) *Approval {
 	if userfile.IsPiped(path) { // a pipe can be read only once
 		return nil
 	}
@@ -113,10 +113,10 @@ func (a *Approval) seal(key attest.SigningKey) (*attest.Envelope, error) {
 	return a.Seal(key)
 }
 
-// approve signs a with the admins' keys in the files keys, and submits it if it then has
+// Approve signs a with the admins' keys in the files keys, and submits it if it then has
 // enough signatures. Missing signatures are not an error; the caller finds their number in
 // a.Tally.Missing.
-func (a *Approval) approve(ctx context.Context, conn *bus.Conn, newest *policy.Version, keys []string) error {
+func (a *Approval) Approve(ctx context.Context, conn *bus.Conn, newest *policy.Version, keys []string) error {
 	if err := a.sign(newest, keys); err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (a *Approval) approve(ctx context.Context, conn *bus.Conn, newest *policy.V
 // updates a.Tally.
 func (a *Approval) sign(p *policy.Version, keys []string) error {
 	for _, file := range keys {
-		key, err := loadKey(file, p, attest.RoleAdmin)
+		key, err := LoadKey(file, p, attest.RoleAdmin)
 		if err != nil {
 			return err
 		}

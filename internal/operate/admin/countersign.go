@@ -38,7 +38,7 @@ func Recognize(file string) (Document, error) {
 	if userfile.IsPiped(file) {
 		return 0, failure.Usagef("%s cannot get a signature; save it, and name the file", file)
 	}
-	a := parseApproval(file)
+	a := ParseApproval(file)
 	switch {
 	case a != nil && a.Kind == attest.ApprovalLift:
 		return LiftDocument, nil
@@ -105,7 +105,7 @@ func (c Client) SignExemptionOffline(ctx context.Context, file string, copies, k
 		c.warnOfExemptedNames(x)
 	}
 	c.showTerms(a)
-	if err := c.confirm(ctx, "Sign this exemption?"); err != nil {
+	if err := c.Ask(ctx, "Sign this exemption?"); err != nil {
 		return nil, err
 	}
 	return a, a.signOffline(trusted, keys)

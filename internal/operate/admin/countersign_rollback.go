@@ -17,9 +17,9 @@ import (
 // occurs in no signed statement.
 const kindRollback attest.ApprovalKind = "rollback"
 
-// approvalOfRollback checks the rollback permission r, and returns it as an unsigned
+// ApprovalOfRollback checks the rollback permission r, and returns it as an unsigned
 // approval.
-func approvalOfRollback(r attest.Rollback) (*Approval, error) {
+func ApprovalOfRollback(r attest.Rollback) (*Approval, error) {
 	if err := checkReason(r.Reason); err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (c Client) CountersignRollback(ctx context.Context, file string, copies, ke
 	if err := c.confirmPermission(ctx, a, names); err != nil {
 		return nil, err
 	}
-	return a, a.approve(ctx, conn, newest, keys)
+	return a, a.Approve(ctx, conn, newest, keys)
 }
 
 // SignRollbackOffline is like [Client.SignExemptionOffline] for a rollback permission.
@@ -79,7 +79,7 @@ func (c Client) SignRollbackOffline(ctx context.Context, file string, copies, ke
 // readPermission returns the rollback permission in file, and the descriptions of the
 // admin's copies by digest.
 func readPermission(file string, copies []string) (*Approval, map[attest.Digest]string, error) {
-	a := parseApproval(file)
+	a := ParseApproval(file)
 	if a == nil || a.Rollback == nil {
 		return nil, nil, fmt.Errorf("%s is not a rollback", file)
 	}
@@ -114,5 +114,5 @@ func (c Client) confirmPermission(ctx context.Context, a *Approval, names map[at
 	}
 	c.Note("higher versions that have left the index by %v give way too", r.At)
 	c.showTerms(a)
-	return c.confirm(ctx, "Sign this rollback?")
+	return c.Ask(ctx, "Sign this rollback?")
 }

@@ -71,10 +71,10 @@ func (c Client) exempt(ctx context.Context, a *Approval, names map[attest.Digest
 			return nil, nil, err
 		}
 	}
-	if err := c.confirm(ctx, "Sign this exemption?"); err != nil {
+	if err := c.Ask(ctx, "Sign this exemption?"); err != nil {
 		return nil, nil, err
 	}
-	return a, listable, a.approve(ctx, conn, newest, keys)
+	return a, listable, a.Approve(ctx, conn, newest, keys)
 }
 
 // supersede prepares a to replace the earlier exemption of file, if there is one. It shows

@@ -172,10 +172,10 @@ func (c Client) approveNames(ctx context.Context, conn *bus.Conn, newest *policy
 		c.Note("this sets a new end for %s in suite %s: %s", words.Count(len(changed), "exempt package"), x.Suite, strings.Join(changed, " "))
 	}
 	c.warnOfExemptedNames(x)
-	if err := c.confirm(ctx, "Sign this exemption?"); err != nil {
+	if err := c.Ask(ctx, "Sign this exemption?"); err != nil {
 		return err
 	}
-	return a.approve(ctx, conn, newest, keys)
+	return a.Approve(ctx, conn, newest, keys)
 }
 
 // fetchNameExemptions returns the newest exemption period of each package name that is

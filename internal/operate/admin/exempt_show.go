@@ -83,7 +83,7 @@ func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string
 	}
 	// The holders are the decided releases that contain the file.
 	for _, h := range found.Holders {
-		s, err := statusOf(ctx, conn, h.Release)
+		s, err := StatusOf(ctx, conn, h.Release)
 		if errors.Is(err, query.ErrUnknown) {
 			continue
 		}
@@ -92,7 +92,7 @@ func lookUpName(ctx context.Context, conn *bus.Conn, file attest.Digest) (string
 		}
 		for _, artifact := range s.Artifacts {
 			if artifact.SHA256 == file {
-				return fmt.Sprintf("%s [rebuilt from %s]", words.Plain(outputname.Short(artifact.Name)), titleOf(h)), nil
+				return fmt.Sprintf("%s [rebuilt from %s]", words.Plain(outputname.Short(artifact.Name)), TitleOf(h)), nil
 			}
 		}
 	}

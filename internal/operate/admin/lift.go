@@ -55,7 +55,7 @@ func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*A
 		return nil, err
 	}
 	c.showEffect(l.effect)
-	if err := c.confirm(ctx, "Sign this lift?"); err != nil {
+	if err := c.Ask(ctx, "Sign this lift?"); err != nil {
 		return nil, err
 	}
 	// The files outside the scope get their own withdrawals before the lift can free them.
@@ -65,7 +65,7 @@ func (c Client) Lift(ctx context.Context, arg, reason string, keys []string) (*A
 		}
 	}
 	l.approval.Effect = "lifted"
-	return l.approval, l.approval.approve(ctx, conn, newest, keys)
+	return l.approval, l.approval.Approve(ctx, conn, newest, keys)
 }
 
 // lift is an approval that lifts withdrawals, together with its effect.

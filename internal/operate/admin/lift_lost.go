@@ -79,7 +79,7 @@ func (l *lift) endsWithdrawal(ctx context.Context, conn *bus.Conn, statement att
 	if err != nil || len(logged.Withdrawals) > 0 {
 		return false, err
 	}
-	items, err := fetchLost(ctx, conn, statement)
+	items, err := FetchLost(ctx, conn, statement)
 	if err != nil {
 		return false, err
 	}
@@ -100,7 +100,7 @@ func (l *lift) lostStatement(digest attest.Digest) *attest.Envelope {
 // is a withdrawal, it is added to l. The ID is recomputed locally, so the coordinator
 // cannot show one item and get a different one lifted.
 func (c Client) addLostItem(ctx context.Context, conn *bus.Conn, l *lift, id attest.Digest) (bool, error) {
-	lost, err := fetchLost(ctx, conn, id)
+	lost, err := FetchLost(ctx, conn, id)
 	if err != nil {
 		return false, err
 	}
@@ -133,7 +133,7 @@ func (c Client) showLost(w attest.LostWithdrawal) {
 // addLostWithdrawalsOf adds the lost withdrawals that cover the named files, as many as the approval can lift.
 func (l *lift) addLostWithdrawalsOf(ctx context.Context, conn *bus.Conn, named affectedFiles) error {
 	for _, f := range named {
-		lost, err := fetchLost(ctx, conn, f.sha256)
+		lost, err := FetchLost(ctx, conn, f.sha256)
 		if err != nil {
 			return err
 		}
@@ -164,7 +164,7 @@ func (l *lift) coveredFiles(ctx context.Context, conn *bus.Conn) (affectedFiles,
 	// A withdrawal that was logged again after a restore can also cover files whose decision is lost.
 	items := slices.Clone(l.lost)
 	for _, e := range l.withdrawals {
-		lost, err := fetchLost(ctx, conn, e.Digest())
+		lost, err := FetchLost(ctx, conn, e.Digest())
 		if err != nil {
 			return nil, err
 		}
@@ -188,7 +188,7 @@ func (l *lift) setEffect(ctx context.Context, conn *bus.Conn, covered, named aff
 	l.effect = effectOf(l.withdrawals, covered, named)
 	var freed affectedFiles
 	for _, f := range l.effect.freed {
-		lost, err := fetchLost(ctx, conn, f.sha256)
+		lost, err := FetchLost(ctx, conn, f.sha256)
 		if err != nil {
 			return err
 		}
@@ -219,7 +219,7 @@ func (r *affectedFiles) addLost(ctx context.Context, conn *bus.Conn, w attest.Lo
 		if r.has(file) {
 			continue
 		}
-		lost, err := fetchLost(ctx, conn, file)
+		lost, err := FetchLost(ctx, conn, file)
 		if err != nil {
 			return err
 		}
@@ -237,11 +237,11 @@ func (r *affectedFiles) addLost(ctx context.Context, conn *bus.Conn, w attest.Lo
 // addLostFilesOf adds the files that release had when it was withdrawn before a restore. If
 // release was instead ended by a withdrawn file whose decision is lost, it adds that file.
 func (r *affectedFiles) addLostFilesOf(ctx context.Context, conn *bus.Conn, release attest.Digest) error {
-	s, err := statusOf(ctx, conn, release)
+	s, err := StatusOf(ctx, conn, release)
 	if err != nil {
 		return err
 	}
-	lost, err := fetchLost(ctx, conn, s.Request)
+	lost, err := FetchLost(ctx, conn, s.Request)
 	if err != nil {
 		return err
 	}
@@ -275,14 +275,14 @@ func attemptsAtRequest(ctx context.Context, conn *bus.Conn, request attest.Diges
 // errNothingToLift returns the error for a target that no withdrawal covers. If the file
 // has lost names, the advice explains how to free them.
 func (c Client) errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Target) error {
-	s, err := statusOf(ctx, conn, t.Digest)
+	s, err := StatusOf(ctx, conn, t.Digest)
 	// t may be a release that was stopped by a withdrawn file. If the query has failed, for
 	// example because t is a file, the general advice below applies.
 	if err == nil && reason.WithdrawnFile(s.Reason, s.Code) != "" {
 		return failure.Advise(fmt.Errorf("%s: the release has no decided files: %s", t.Given, words.Plain(s.Reason)),
 			"name that file or its withdrawn release; if the withdrawal is lifted already, use submit --again")
 	}
-	lost, err := fetchLost(ctx, conn, t.Digest)
+	lost, err := FetchLost(ctx, conn, t.Digest)
 	if err != nil {
 		return err
 	}
@@ -297,9 +297,9 @@ func (c Client) errNothingToLift(ctx context.Context, conn *bus.Conn, t query.Ta
 	return err
 }
 
-// fetchLost queries the coordinator for the lost names and withdrawals that concern digest.
+// FetchLost queries the coordinator for the lost names and withdrawals that concern digest.
 // The result is empty if digest is zero.
-func fetchLost(ctx context.Context, conn *bus.Conn, digest attest.Digest) (attest.Lost, error) {
+func FetchLost(ctx context.Context, conn *bus.Conn, digest attest.Digest) (attest.Lost, error) {
 	if digest.IsZero() {
 		return attest.Lost{}, nil
 	}

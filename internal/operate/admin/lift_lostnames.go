@@ -24,7 +24,7 @@ import (
 // known only from an index. If digest identifies a lost withdrawal that was lifted
 // (canceled), it adds that withdrawal's files, which can have withdrawals of their own.
 func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, digest attest.Digest) error {
-	lost, err := fetchLost(ctx, conn, digest)
+	lost, err := FetchLost(ctx, conn, digest)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (r *affectedFiles) addByLostNames(ctx context.Context, conn *bus.Conn, dige
 	// Use only the first such name, because files with other bytes can have the same
 	// derived value.
 	named := lost.Names[withSource]
-	versionLost, err := fetchLost(ctx, conn, lostnames.VersionKey(named.Suite, named.Source, named.Version))
+	versionLost, err := FetchLost(ctx, conn, lostnames.VersionKey(named.Suite, named.Source, named.Version))
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func (r *affectedFiles) addBlockingFile(ctx context.Context, conn *bus.Conn, s *
 	if file == "" {
 		return nil
 	}
-	versionLost, err := fetchLost(ctx, conn, lostnames.VersionKey(s.Suite, s.Source, s.Version))
+	versionLost, err := FetchLost(ctx, conn, lostnames.VersionKey(s.Suite, s.Source, s.Version))
 	if err != nil {
 		return err
 	}

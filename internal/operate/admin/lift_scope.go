@@ -99,7 +99,7 @@ func fileWithDerived(ctx context.Context, conn *bus.Conn, sha256 attest.Digest) 
 	// The holders are the decided releases that contain the file, oldest first. Only the
 	// first counts: a later release can have the same derived value for other bytes.
 	if len(found.Holders) > 0 {
-		first, err := statusOf(ctx, conn, found.Holders[0].Release)
+		first, err := StatusOf(ctx, conn, found.Holders[0].Release)
 		if err != nil {
 			return nil, err
 		}
@@ -235,7 +235,7 @@ func (c Client) showEffect(e liftEffect) {
 // if the coordinator has stored all new withdrawals, so that they precede the lift in the
 // log.
 func withdrawUnnamed(ctx context.Context, conn *bus.Conn, e liftEffect, lifted []*attest.Envelope, keyFile string, newest *policy.Version) error {
-	key, err := loadKey(keyFile, newest, attest.RoleAdmin)
+	key, err := LoadKey(keyFile, newest, attest.RoleAdmin)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/logkey"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	publishing "github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/keyring"
 )
 
 // SubmitPolicy submits the signed policy in file on behalf of publisher, and returns it
@@ -127,15 +128,15 @@ func (c Client) CheckKeyRemovals(ctx context.Context, before, after *policy.Poli
 }
 
 // keyRemovals returns the removals that c.MayRemove does not allow.
-func (c Client) keyRemovals(before, after *policy.Policy) []publishing.KeyRemoval {
-	return slices.DeleteFunc(publishing.KeyRemovals(before, after), func(r publishing.KeyRemoval) bool {
+func (c Client) keyRemovals(before, after *policy.Policy) []keyring.Removal {
+	return slices.DeleteFunc(keyring.Removals(before, after), func(r keyring.Removal) bool {
 		return c.MayRemove != nil && c.MayRemove(r.Fingerprint)
 	})
 }
 
-func checkKeyRemovals(ctx context.Context, conn *bus.Conn, publisher string, removals []publishing.KeyRemoval) error {
+func checkKeyRemovals(ctx context.Context, conn *bus.Conn, publisher string, removals []keyring.Removal) error {
 	reader := publishing.Client{Conn: conn, Name: publisher}
-	return reader.CheckKeyRemovals(ctx, removals)
+	return keyring.CheckRemovals(ctx, &reader, removals)
 }
 
 func checkSameLogKey(ctx context.Context, conn *bus.Conn, p *policy.Version, file string) error {

@@ -75,7 +75,7 @@ func (r *affectedFiles) add(ctx context.Context, conn *bus.Conn, name string, sh
 // addAttempts adds the files that were decided in any of the releases.
 func (r *affectedFiles) addAttempts(ctx context.Context, conn *bus.Conn, attempts []attest.Digest) error {
 	for _, release := range attempts {
-		s, err := statusOf(ctx, conn, release)
+		s, err := StatusOf(ctx, conn, release)
 		if err != nil {
 			return err
 		}
@@ -88,7 +88,8 @@ func (r *affectedFiles) addAttempts(ctx context.Context, conn *bus.Conn, attempt
 	return nil
 }
 
-func statusOf(ctx context.Context, conn *bus.Conn, release attest.Digest) (*bus.ReleaseStatus, error) {
+// StatusOf returns the status of a release.
+func StatusOf(ctx context.Context, conn *bus.Conn, release attest.Digest) (*bus.ReleaseStatus, error) {
 	return query.Submitted(release, attest.Digest{}).Find(ctx, conn)
 }
 
@@ -96,7 +97,7 @@ func statusOf(ctx context.Context, conn *bus.Conn, release attest.Digest) (*bus.
 // new release for the same request if an attempt expires, and a withdrawal of one attempt
 // covers the files of all. The error wraps [query.ErrUnknown] if there is no such release.
 func attemptsAt(ctx context.Context, conn *bus.Conn, release attest.Digest) ([]attest.Digest, error) {
-	s, err := statusOf(ctx, conn, release)
+	s, err := StatusOf(ctx, conn, release)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +131,7 @@ type sharer struct {
 
 // String describes the release and the affected files that it contains.
 func (s sharer) String() string {
-	return fmt.Sprintf("%s, release %s, which has %s", titleOf(s.Holder), s.Release.Short(), strings.Join(s.files, ", "))
+	return fmt.Sprintf("%s, release %s, which has %s", TitleOf(s.Holder), s.Release.Short(), strings.Join(s.files, ", "))
 }
 
 // sharers returns the releases that the coordinator has reported as containing one of the

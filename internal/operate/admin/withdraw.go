@@ -121,7 +121,7 @@ func (c Client) Withdraw(ctx context.Context, q Withdrawal) (*Withdrawn, error) 
 	if err != nil {
 		return nil, err
 	}
-	draft := &withdrawalDraft{Client: c, conn: conn, key: key, target: q.Target, statement: attest.Withdrawal{
+	draft := &WithdrawalDraft{Client: c, Conn: conn, Key: key, target: q.Target, Statement: attest.Withdrawal{
 		Role: q.Role, By: key.Name(), Reason: q.Reason, At: attest.At(time.Now()), OnlyRelease: q.OnlyRelease,
 	}}
 	if err := draft.withdraw(ctx, q.OnlyFile); err != nil {
@@ -146,15 +146,15 @@ func (c Client) authorKey(ctx context.Context, conn *bus.Conn, q Withdrawal, pri
 	return nameKey(q.Key, private, newest, q.Role)
 }
 
-// withdrawalDraft is a withdrawal in preparation. Its methods determine the release or
+// WithdrawalDraft is a withdrawal in preparation. Its methods determine the release or
 // file, and then sign and submit the statement.
-type withdrawalDraft struct {
+type WithdrawalDraft struct {
 	Client
 
-	conn      *bus.Conn
-	key       attest.SigningKey
+	Conn      *bus.Conn
+	Key       attest.SigningKey
 	target    query.Target
-	statement attest.Withdrawal
+	Statement attest.Withdrawal
 
 	// items, holders and exempt describe the target as it was before the withdrawal.
 	items   []bus.Item   // the coordinator's items with its digest, or with the chosen release's ID
@@ -168,9 +168,9 @@ type withdrawalDraft struct {
 // withdraw determines what the target is, and withdraws it. A digest may identify a release
 // or a file, so it tries the target as a release, then as a file of a release, and finally
 // as a file by itself. With onlyFile it goes straight to the last case.
-func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err error) {
+func (d *WithdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err error) {
 	t := d.target
-	if d.items, err = query.Items(ctx, d.conn, t.Digest.String()); err != nil {
+	if d.items, err = query.Items(ctx, d.Conn, t.Digest.String()); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(d.items, isExemptionByName) {
@@ -194,7 +194,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	}
 
 	// Try it as a file of a release.
-	found, err := t.Withdrawable(ctx, d.conn)
+	found, err := t.Withdrawable(ctx, d.Conn)
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 	}
 
 	// Withdraw the file by itself.
-	exemption, err := d.conn.Exemption(ctx, t.Digest)
+	exemption, err := d.Conn.Exemption(ctx, t.Digest)
 	if err != nil {
 		return err
 	}
@@ -218,14 +218,14 @@ func (d *withdrawalDraft) withdraw(ctx context.Context, onlyFile bool) (err erro
 }
 
 // withdrawHolder withdraws one of the releases that contain the target file.
-func (d *withdrawalDraft) withdrawHolder(ctx context.Context) error {
-	candidates, err := withdrawableHolders(d.holders, d.target, d.statement)
+func (d *WithdrawalDraft) withdrawHolder(ctx context.Context) error {
+	candidates, err := withdrawableHolders(d.holders, d.target, d.Statement)
 	if err != nil {
 		return err
 	}
 	h := d.chooseHolder(ctx, candidates)
-	d.Note("%s is in release %v: %s", d.target.Given, h.Release, titleOf(h))
-	if d.items, err = query.Items(ctx, d.conn, h.Release.String()); err != nil {
+	d.Note("%s is in release %v: %s", d.target.Given, h.Release, TitleOf(h))
+	if d.items, err = query.Items(ctx, d.Conn, h.Release.String()); err != nil {
 		return err
 	}
 	if err := d.withdrawRelease(ctx, h.Release); err != nil {
@@ -238,12 +238,12 @@ func (d *withdrawalDraft) withdrawHolder(ctx context.Context) error {
 // chooseHolder returns the candidate that reprosign status shows for the file, or else the
 // result of [newestOfFirstSource]. The withdrawal of any candidate covers the file, so a
 // failed query is ignored instead of delaying the withdrawal.
-func (d *withdrawalDraft) chooseHolder(ctx context.Context, candidates []bus.Holder) bus.Holder {
+func (d *WithdrawalDraft) chooseHolder(ctx context.Context, candidates []bus.Holder) bus.Holder {
 	newest := newestOfFirstSource(candidates)
 	if len(candidates) == 1 {
 		return newest
 	}
-	reply, err := d.conn.Status(ctx, bus.StatusRequest{Artifact: d.target.Digest})
+	reply, err := d.Conn.Status(ctx, bus.StatusRequest{Artifact: d.target.Digest})
 	if err != nil || reply.Release == nil {
 		return newest
 	}
@@ -269,25 +269,26 @@ func newestOfFirstSource(holders []bus.Holder) bus.Holder {
 
 // warnOfSparedHolders warns about other publishers' releases that contain the file, which a
 // publisher's withdrawal does not stop.
-func (d *withdrawalDraft) warnOfSparedHolders() {
-	if d.statement.Role != attest.RolePublisher || d.statement.OnlyRelease {
+func (d *WithdrawalDraft) warnOfSparedHolders() {
+	if d.Statement.Role != attest.RolePublisher || d.Statement.OnlyRelease {
 		return
 	}
 	for _, h := range d.holders {
-		if h.Publisher != d.statement.By {
+		if h.Publisher != d.Statement.By {
 			d.Warn("this does not stop %s in release %s, %s, which publisher %s requested; an admin can withdraw it everywhere",
-				d.target.Given, h.Release.Short(), titleOf(h), words.Plain(h.Publisher))
+				d.target.Given, h.Release.Short(), TitleOf(h), words.Plain(h.Publisher))
 		}
 	}
 }
 
-func titleOf(h bus.Holder) string {
+// TitleOf names the release h for messages.
+func TitleOf(h bus.Holder) string {
 	return words.Plain(fmt.Sprintf("%s %s %s (%s)", h.Source, h.Version, h.Architecture, h.Suite))
 }
 
 // result describes what the accepted withdrawal has stopped.
-func (d *withdrawalDraft) result() *Withdrawn {
-	r := &Withdrawn{Withdrawal: d.statement, Unopened: d.unopened}
+func (d *WithdrawalDraft) result() *Withdrawn {
+	r := &Withdrawn{Withdrawal: d.Statement, Unopened: d.unopened}
 	items := d.items
 	// If the target's digest has no items, use the item that identify has found, such as an
 	// approval.
@@ -314,7 +315,7 @@ func (d *withdrawalDraft) result() *Withdrawn {
 	}
 	// Only a file was withdrawn.
 	for _, h := range d.holders {
-		r.Stopped = append(r.Stopped, "a file of "+titleOf(h))
+		r.Stopped = append(r.Stopped, "a file of "+TitleOf(h))
 	}
 	if d.exempt {
 		r.Stopped = append(r.Stopped, "an exempt file")
@@ -340,37 +341,37 @@ func describeFormerState(state string) string {
 
 // withdrawRelease shows what the withdrawal of the release id stops, and submits it. If
 // the coordinator does not know id, the error has the kind [bus.KindNotFound].
-func (d *withdrawalDraft) withdrawRelease(ctx context.Context, id attest.Digest) error {
+func (d *WithdrawalDraft) withdrawRelease(ctx context.Context, id attest.Digest) error {
 	// id may be the digest of a request instead of a release. If the query fails, id is
 	// treated as a release.
-	if s, err := statusOf(ctx, d.conn, id); err == nil && s.Request == id {
+	if s, err := StatusOf(ctx, d.Conn, id); err == nil && s.Request == id {
 		return d.withdrawRequest(ctx, s)
 	}
 	if err := d.reviewRelease(ctx, id); err != nil {
 		return err
 	}
-	d.statement.Release = id
-	return failure.Advise(d.submit(ctx), "the release was not changed")
+	d.Statement.Release = id
+	return failure.Advise(d.Submit(ctx), "the release was not changed")
 }
 
 // withdrawRequest withdraws the release of the request whose status is s. If the request is
 // still queued, it first withdraws the request, upon which the coordinator stops it and
 // opens a release for it. It then withdraws that release, so that the withdrawal goes into
 // the log.
-func (d *withdrawalDraft) withdrawRequest(ctx context.Context, s *bus.ReleaseStatus) error {
+func (d *WithdrawalDraft) withdrawRequest(ctx context.Context, s *bus.ReleaseStatus) error {
 	// A queued request has no release yet, so its status has the request's digest in
 	// Release.
 	if s.Release != s.Request {
 		return d.withdrawRelease(ctx, s.Release)
 	}
-	d.statement.Release = s.Request
-	err := d.submit(ctx)
+	d.Statement.Release = s.Request
+	err := d.Submit(ctx)
 	decidedMeanwhile := bus.KindOf(err) == bus.KindConflict
 	if err != nil && !decidedMeanwhile {
 		return failure.Advise(err, "the request was not changed")
 	}
 	d.unopened = !decidedMeanwhile
-	current, err := statusOf(ctx, d.conn, s.Request)
+	current, err := StatusOf(ctx, d.Conn, s.Request)
 	if err != nil {
 		return failure.Advise(err, "the withdrawal is not in the log; run the command again")
 	}
@@ -383,7 +384,7 @@ func (d *withdrawalDraft) withdrawRequest(ctx context.Context, s *bus.ReleaseSta
 }
 
 // withdrawFile withdraws the target's bytes, without withdrawing any release.
-func (d *withdrawalDraft) withdrawFile(ctx context.Context, found *bus.Withdrawable) error {
+func (d *WithdrawalDraft) withdrawFile(ctx context.Context, found *bus.Withdrawable) error {
 	if t := d.target; !t.Derived.IsZero() {
 		return failure.Advise(failure.Usagef("%s has an attached signature, so withdrawing these bytes would not stop the file that was built", t.Given),
 			"nothing was withdrawn; name its release, or the SHA-256 that reprosign verify prints for it; for exactly these bytes, name %v with --only-file", t.Digest)
@@ -391,27 +392,28 @@ func (d *withdrawalDraft) withdrawFile(ctx context.Context, found *bus.Withdrawa
 	if err := d.reviewFile(ctx, affectedFile{Withdrawable: found, sha256: d.target.Digest}); err != nil {
 		return err
 	}
-	d.statement.Release = attest.Digest{}
-	d.statement.File = d.target.Digest
-	return failure.Advise(d.submit(ctx), "nothing was withdrawn")
+	d.Statement.Release = attest.Digest{}
+	d.Statement.File = d.target.Digest
+	return failure.Advise(d.Submit(ctx), "nothing was withdrawn")
 }
 
-func (d *withdrawalDraft) submit(ctx context.Context) error {
-	if err := d.statement.Check(); err != nil {
+// Submit signs the withdrawal, and sends it to the coordinator.
+func (d *WithdrawalDraft) Submit(ctx context.Context) error {
+	if err := d.Statement.Check(); err != nil {
 		return failure.New(failure.Usage, err)
 	}
-	envelope, err := d.statement.Seal(d.key)
+	envelope, err := d.Statement.Seal(d.Key)
 	if err != nil {
 		return err
 	}
-	_, err = d.conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: envelope})
+	_, err = d.Conn.Withdraw(ctx, bus.WithdrawRequest{Withdrawal: envelope})
 	return err
 }
 
 // checkMayWithdrawFile returns an error if the target, which is in no decision, must not be
 // withdrawn as a file without --only-file. In particular, an unknown digest may be a
 // mistyped release ID. withdrawals are the withdrawals that already cover the target.
-func (d *withdrawalDraft) checkMayWithdrawFile(withdrawals []*attest.Envelope) error {
+func (d *WithdrawalDraft) checkMayWithdrawFile(withdrawals []*attest.Envelope) error {
 	t := d.target
 	const byID = "a release is found by its files only after it is decided; until then, use the id that submit printed"
 	unknown := fmt.Errorf("%s: %w", t.Given, query.ErrUnknown)
@@ -422,9 +424,9 @@ func (d *withdrawalDraft) checkMayWithdrawFile(withdrawals []*attest.Envelope) e
 	switch {
 	case len(d.items) > 0 && d.items[0].Kind == bus.ItemIndex:
 		return errIndex(t, d.items[0])
-	case d.statement.OnlyRelease:
+	case d.Statement.OnlyRelease:
 		return failure.Advise(unknown, byID)
-	case d.statement.Role != attest.RoleAdmin:
+	case d.Statement.Role != attest.RoleAdmin:
 		return failure.Advise(unknown, byID+"; an admin can withdraw any file")
 	// The digest may be a release ID, and nothing shows that it is a file: it has no
 	// exemption, no item, and no earlier withdrawal as a file.

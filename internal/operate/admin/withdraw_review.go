@@ -23,8 +23,8 @@ const reviewTimeout = 20 * time.Second
 //
 // A failed search causes only a warning, because nothing may keep an admin from stopping a
 // release.
-func (d *withdrawalDraft) reviewRelease(ctx context.Context, release attest.Digest) error {
-	if d.statement.OnlyRelease {
+func (d *WithdrawalDraft) reviewRelease(ctx context.Context, release attest.Digest) error {
+	if d.Statement.OnlyRelease {
 		return nil
 	}
 	files, attempts, err := d.findCovered(ctx, release)
@@ -37,7 +37,7 @@ func (d *withdrawalDraft) reviewRelease(ctx context.Context, release attest.Dige
 	// Record the other releases that are stopped too, for the result. Leave out the attempts
 	// at this release's own request, and the releases that a publisher cannot stop.
 	d.others = slices.DeleteFunc(files.sharers(), func(s sharer) bool {
-		isSpared := d.statement.Role == attest.RolePublisher && s.Publisher != d.statement.By
+		isSpared := d.Statement.Role == attest.RolePublisher && s.Publisher != d.Statement.By
 		return isSpared || slices.Contains(attempts, s.Release)
 	})
 	d.showFiles("this withdraws", files)
@@ -46,26 +46,26 @@ func (d *withdrawalDraft) reviewRelease(ctx context.Context, release attest.Dige
 		return nil
 	}
 	d.Hint("a later release with one of these files is stopped too; to spare the shared files, use --only-release, and have an admin withdraw each bad file with --only-file")
-	return d.confirm(ctx, "Stop the other releases too?")
+	return d.Ask(ctx, "Stop the other releases too?")
 }
 
 // findCovered returns the files that the withdrawal of release covers, and the attempts,
 // which are all releases that were opened for the same request. After an error it returns
 // what it has found.
-func (d *withdrawalDraft) findCovered(ctx context.Context, release attest.Digest) (files affectedFiles, attempts []attest.Digest, err error) {
+func (d *WithdrawalDraft) findCovered(ctx context.Context, release attest.Digest) (files affectedFiles, attempts []attest.Digest, err error) {
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
-	attempts, err = attemptsAt(ctx, d.conn, release)
+	attempts, err = attemptsAt(ctx, d.Conn, release)
 	if err != nil {
 		return nil, nil, err
 	}
-	err = files.addAttempts(ctx, d.conn, attempts)
+	err = files.addAttempts(ctx, d.Conn, attempts)
 	return files, attempts, err
 }
 
 // reviewFile shows the releases that the withdrawal of file stops, and prompts for
 // confirmation if there are several.
-func (d *withdrawalDraft) reviewFile(ctx context.Context, file affectedFile) error {
+func (d *WithdrawalDraft) reviewFile(ctx context.Context, file affectedFile) error {
 	files := affectedFiles{file}
 	sharers := files.sharers()
 	d.showFiles("this withdraws", files)
@@ -73,23 +73,23 @@ func (d *withdrawalDraft) reviewFile(ctx context.Context, file affectedFile) err
 	if len(sharers) <= 1 {
 		return nil
 	}
-	return d.confirm(ctx, "Stop all these releases?")
+	return d.Ask(ctx, "Stop all these releases?")
 }
 
 // isUndecided reports whether the withdrawal is of a release, and no attempt at that
 // release's request has a decision. It returns false if a query fails.
-func (d *withdrawalDraft) isUndecided(ctx context.Context) bool {
-	if d.statement.Release.IsZero() {
+func (d *WithdrawalDraft) isUndecided(ctx context.Context) bool {
+	if d.Statement.Release.IsZero() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, reviewTimeout)
 	defer cancel()
-	attempts, err := attemptsAt(ctx, d.conn, d.statement.Release)
+	attempts, err := attemptsAt(ctx, d.Conn, d.Statement.Release)
 	if err != nil {
 		return false
 	}
 	for _, attempt := range attempts {
-		s, err := statusOf(ctx, d.conn, attempt)
+		s, err := StatusOf(ctx, d.Conn, attempt)
 		if err != nil || s.LogIndex != nil || len(s.Artifacts) > 0 {
 			return false
 		}
@@ -100,11 +100,11 @@ func (d *withdrawalDraft) isUndecided(ctx context.Context) bool {
 // findRollbackArguments returns the arguments with which reprosign rollback takes the
 // withdrawn package out of an index, or nil if no such package is known. The withdrawal is
 // complete without them, so errors are ignored.
-func (d *withdrawalDraft) findRollbackArguments(ctx context.Context) []string {
-	if d.statement.OnlyRelease {
+func (d *WithdrawalDraft) findRollbackArguments(ctx context.Context) []string {
+	if d.Statement.OnlyRelease {
 		return nil
 	}
-	release := d.statement.Release
+	release := d.Statement.Release
 	// For the withdrawal of a file, use a release that contains it.
 	if release.IsZero() && len(d.holders) > 0 {
 		release = d.holders[0].Release
@@ -112,13 +112,13 @@ func (d *withdrawalDraft) findRollbackArguments(ctx context.Context) []string {
 	if release.IsZero() {
 		return findPackageIn(d.target.File)
 	}
-	s, err := statusOf(ctx, d.conn, release)
+	s, err := StatusOf(ctx, d.Conn, release)
 	if err != nil {
 		return nil
 	}
 	for _, a := range s.Artifacts {
-		isCovered := d.statement.File.IsZero() || d.statement.File == a.SHA256
-		if isCovered && formatOfPackage(a.Name) != nil {
+		isCovered := d.Statement.File.IsZero() || d.Statement.File == a.SHA256
+		if isCovered && FormatOfPackage(a.Name) != nil {
 			return []string{s.Source + "=" + s.Version, "--suite", s.Suite}
 		}
 	}
@@ -128,7 +128,7 @@ func (d *withdrawalDraft) findRollbackArguments(ctx context.Context) []string {
 // findPackageIn returns the argument NAME=VERSION for the package file at path. It returns
 // nil if path is empty or is not a readable package.
 func findPackageIn(path string) []string {
-	format := formatOfPackage(path)
+	format := FormatOfPackage(path)
 	if format == nil {
 		return nil
 	}
@@ -139,8 +139,8 @@ func findPackageIn(path string) []string {
 	return []string{p.Name + "=" + p.Version}
 }
 
-// formatOfPackage returns the format of the indexes that can list a file with this name, or nil.
-func formatOfPackage(name string) *indexformat.Format {
+// FormatOfPackage returns the format of the indexes that can list a file with this name, or nil.
+func FormatOfPackage(name string) *indexformat.Format {
 	for _, format := range indexformat.All() {
 		if repository.EndingOf(format, name) != "" {
 			return format

@@ -22,8 +22,8 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/operate/backup"
 	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/repo/publish"
 	"github.com/reprosign/reprosign/internal/status/policydiff"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
@@ -210,7 +210,7 @@ func readRequest(file string) (request policydiff.JoinRequest, ok bool) {
 // explainPublish recognizes a directory, a wrong name or another file that was passed to
 // publish in place of a package.
 func (c Command) explainPublish(err error) error {
-	given, ok := errors.AsType[*publisher.NotPackageError](err)
+	given, ok := errors.AsType[*publish.NotPackageError](err)
 	switch {
 	case !ok:
 		return nil

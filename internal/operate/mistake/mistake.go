@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
@@ -65,7 +65,7 @@ func replaceMessage(err error, format string, args ...any) error {
 func (c Command) explainSuite(err error) error {
 	suite := c.Flags["suite"]
 	unknown := suite != "" && reason.OfError(err) == bus.CodeUnknownSuite
-	if !unknown && !errors.Is(err, publisher.ErrNoSuite) {
+	if !unknown && !errors.Is(err, submit.ErrNoSuite) {
 		return nil
 	}
 	serial, suites := c.Suites()

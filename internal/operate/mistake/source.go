@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -15,7 +15,7 @@ import (
 // a .dsc: the unpacked source package, or the directory that has the .dsc. It returns an
 // improved error, or nil if it does not recognize the mistake.
 func (c Command) explainSourceDirectory(err error) error {
-	isSubmitMistake := errors.Is(err, publisher.ErrOtherDirectory)
+	isSubmitMistake := errors.Is(err, submit.ErrOtherDirectory)
 	// With --init, the user wants a build file for a Git project, so advice about a .dsc
 	// would mislead.
 	isBuildMistake := c.Path == "reprosign build" && c.Flags["init"] == "" && errors.Is(err, gitsource.ErrNoRepository)

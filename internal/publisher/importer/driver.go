@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/internal/status/reason"
@@ -25,7 +25,7 @@ import (
 // try claims the published files, which means that the rebuilders must reproduce them, so
 // no try can lead to a signature on different bytes.
 type driver struct {
-	client   *publisher.Client
+	client   *submit.Client
 	catalogs archive.Catalogs
 	template attest.Request // the fields that all requests share
 	until    bus.State      // the state at which a release needs no further try
@@ -45,9 +45,9 @@ func (e tryError) Unwrap() error { return e.error }
 // drive follows the release *s and, while it ends in a conflict that is worth another try,
 // replaces *s with that try. It returns nil when there is nothing left to wait for. A
 // failure to request a try is a [tryError]; other errors come from
-// [publisher.Client.Follow] or ctx. With a zero deadline, drive does not wait, and returns
+// [submit.Client.Follow] or ctx. With a zero deadline, drive does not wait, and returns
 // [publisher.ErrPending] for an open release.
-func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline time.Time) error {
+func (d *driver) drive(ctx context.Context, s *submit.Submitted, deadline time.Time) error {
 	for {
 		if !deadline.IsZero() {
 			d.client.Progress.Notef("waiting for the builds of release %v; if this is interrupted, run the command again", s.Release)
@@ -74,27 +74,27 @@ func (d *driver) drive(ctx context.Context, s *publisher.Submitted, deadline tim
 
 // next submits the try that follows lastTry, whose release is r. It returns
 // [archive.ErrLastTry] if r needs no further try, or if none is left.
-func (d *driver) next(ctx context.Context, r *query.Release, lastTry archive.Try, deadline time.Time) (publisher.Submitted, error) {
+func (d *driver) next(ctx context.Context, r *query.Release, lastTry archive.Try, deadline time.Time) (submit.Submitted, error) {
 	// lastTry.Name is empty if the release does not rebuild a published package.
 	if r.State != bus.StateConflict || lastTry.Name == "" {
-		return publisher.Submitted{}, archive.ErrLastTry
+		return submit.Submitted{}, archive.ErrLastTry
 	}
 	if err := d.awaitCause(ctx, r, deadline); err != nil {
-		return publisher.Submitted{}, err
+		return submit.Submitted{}, err
 	}
 	if !worthAnotherTry(r.Differences) {
-		return publisher.Submitted{}, archive.ErrLastTry
+		return submit.Submitted{}, archive.ErrLastTry
 	}
 	d.requesting.Lock()
 	defer d.requesting.Unlock()
 	plan, err := d.catalogs.Next(ctx, lastTry)
 	if err != nil {
-		return publisher.Submitted{}, err
+		return submit.Submitted{}, err
 	}
 	d.client.Progress.Warnf("%s %s, build %s: release %s did not reproduce the published files; retrying %s", lastTry.Name, lastTry.Version, lastTry.Packages, r.Release.Short(), plan.Try.Way)
 	requests, err := d.client.RequestsFor(ctx, d.template, *plan)
 	if err != nil {
-		return publisher.Submitted{}, err
+		return submit.Submitted{}, err
 	}
 	return d.submit(ctx, requests[0], r.Release)
 }
@@ -114,7 +114,7 @@ func (d *driver) awaitCause(ctx context.Context, r *query.Release, deadline time
 
 // submit requests a release. For a further try, replaces is the release that ended in
 // conflict; otherwise it is zero.
-func (d *driver) submit(ctx context.Context, r publisher.Request, replaces attest.Digest) (publisher.Submitted, error) {
+func (d *driver) submit(ctx context.Context, r submit.Request, replaces attest.Digest) (submit.Submitted, error) {
 	s, err := d.client.Submit(ctx, r)
 	if err != nil {
 		return s, err
@@ -151,11 +151,11 @@ func isDisputed(f bus.DifferingFile) bool {
 	return results > 1
 }
 
-// Wait is like [publisher.Client.Wait], for the releases of b. If a published package ends
+// Wait is like [submit.Client.Wait], for the releases of b. If a published package ends
 // in conflict, Wait requests further tries while they may help, and returns the result of
 // the last try. If all releases are from Git tags, it withdraws a release that is held
 // because operators disagree. An error means that a try could not be requested.
-func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publisher.WaitOptions) ([]publisher.WaitResult, error) {
+func Wait(ctx context.Context, c *submit.Client, b submit.Batch, o submit.WaitOptions) ([]submit.WaitResult, error) {
 	defer c.Progress.Idle()
 	d := &driver{client: c, catalogs: b.Catalogs, template: b.Template, until: o.Until}
 	releases := slices.Clone(b.Releases)
@@ -194,6 +194,6 @@ func Wait(ctx context.Context, c *publisher.Client, b publisher.Batch, o publish
 	}
 	// Withdraw a held release only for Git tags. For a tag, repeating the command requests
 	// a new release; for any other source it would find the withdrawn release again.
-	o.WithdrawHeld = !slices.ContainsFunc(releases, func(s publisher.Submitted) bool { return s.Statement.Recipe.Backend != attest.GitBackend })
+	o.WithdrawHeld = !slices.ContainsFunc(releases, func(s submit.Submitted) bool { return s.Statement.Recipe.Backend != attest.GitBackend })
 	return c.Wait(ctx, targets, o), nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/formats"
 )
@@ -27,7 +27,7 @@ type Options struct {
 	Suite        string
 	Architecture string // as in the policy; the default is this machine's architecture
 	BuildOptions string // DEB_BUILD_OPTIONS
-	Archives     publisher.ArchiveOptions
+	Archives     submit.ArchiveOptions
 
 	// From names archives of the policy, each as NAME or NAME:COMPONENT. Empty means all.
 	From []string
@@ -128,7 +128,7 @@ func (r *Result) Tries() (n int) {
 // run has requested nothing, unless the state file already records that source as faulty.
 // An unavailable coordinator, a denied request or a failure to write the state file ends
 // the run. Run may return both a result and an error.
-func Run(ctx context.Context, c *publisher.Client, o Options) (*Result, error) {
+func Run(ctx context.Context, c *submit.Client, o Options) (*Result, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
 	}

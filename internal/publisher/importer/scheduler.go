@@ -18,6 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 )
@@ -36,11 +37,11 @@ type scheduler struct {
 	maxOpen      int
 	buildOptions string
 
-	open        []publisher.Submitted // releases of this run and earlier ones that may still be open
-	postponed   []publisher.Submitted // conflicts whose next try could not be requested
-	faulty      []source              // sources that have failed because of their own files
-	knownFaulty int                   // how many of the faulty sources an earlier run has recorded; they cause no error
-	done, all   int                   // progress, in sources
+	open        []submit.Submitted // releases of this run and earlier ones that may still be open
+	postponed   []submit.Submitted // conflicts whose next try could not be requested
+	faulty      []source           // sources that have failed because of their own files
+	knownFaulty int                // how many of the faulty sources an earlier run has recorded; they cause no error
+	done, all   int                // progress, in sources
 }
 
 // run requests sources. It first polls the releases that earlier runs have left open, which
@@ -167,7 +168,7 @@ func (r *scheduler) request(ctx context.Context, s source) error {
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(r.open, func(o publisher.Submitted) bool { return o.Release == submitted.Release }) {
+		if !slices.ContainsFunc(r.open, func(o submit.Submitted) bool { return o.Release == submitted.Release }) {
 			r.open = append(r.open, submitted)
 		}
 		requested = append(requested, cmp.Or(request.Try.Packages, archive.Together))
@@ -229,7 +230,7 @@ func (r *scheduler) awaitRoom(ctx context.Context, nextSource string) error {
 // that a later run knows the new tries. After the first error, the remaining releases stay
 // in the list unchecked.
 func (r *scheduler) poll(ctx context.Context) (err error) {
-	var open []publisher.Submitted
+	var open []submit.Submitted
 	for _, s := range r.open {
 		stays := true
 		if err == nil {
@@ -246,7 +247,7 @@ func (r *scheduler) poll(ctx context.Context) (err error) {
 // pollRelease checks the release *s once, without waiting, and may replace *s with a
 // further try. It reports whether *s may still be open. If the try cannot be requested, it
 // adds *s to r.postponed for the next run, and reports false.
-func (r *scheduler) pollRelease(ctx context.Context, s *publisher.Submitted) (open bool, err error) {
+func (r *scheduler) pollRelease(ctx context.Context, s *submit.Submitted) (open bool, err error) {
 	switch err := r.drive(ctx, s, time.Time{}); {
 	case err == nil:
 		return false, nil

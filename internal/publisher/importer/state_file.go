@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
@@ -182,7 +182,7 @@ func (sf *stateFile) addPart(s source, b archive.Packages) error {
 // and how. It follows the release id on each line of the file at [stateFile.openPath].
 const tryFormat = "%q %q %q %q %q"
 
-func parseOpenRelease(line string) (s publisher.Submitted, err error) {
+func parseOpenRelease(line string) (s submit.Submitted, err error) {
 	release, try, _ := strings.Cut(strings.TrimSpace(line), " ")
 	s.Release, err = attest.ParseDigest(release)
 	if err == nil && try != "" { // earlier versions wrote no try
@@ -196,12 +196,12 @@ func parseOpenRelease(line string) (s publisher.Submitted, err error) {
 // still be open. The lock on the state file also guards this file.
 func (sf *stateFile) openPath() string { return sf.file.Name() + ".open" }
 
-func (sf *stateFile) openReleases() ([]publisher.Submitted, error) {
+func (sf *stateFile) openReleases() ([]submit.Submitted, error) {
 	data, err := os.ReadFile(sf.openPath())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	var releases []publisher.Submitted
+	var releases []submit.Submitted
 	for line := range strings.Lines(string(data)) {
 		if strings.TrimSpace(line) == "" {
 			continue
@@ -215,7 +215,7 @@ func (sf *stateFile) openReleases() ([]publisher.Submitted, error) {
 	return releases, nil
 }
 
-func (sf *stateFile) setOpenReleases(releases []publisher.Submitted) error {
+func (sf *stateFile) setOpenReleases(releases []submit.Submitted) error {
 	var data []byte
 	for _, s := range releases {
 		t := s.Try

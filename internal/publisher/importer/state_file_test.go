@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 )
@@ -39,7 +39,7 @@ func TestTheFilesOfEarlierVersionsAreRead(t *testing.T) {
 
 	open, err := m.openReleases()
 	try := archive.Try{Name: "foo", Version: "1.0-1", Build: archive.Build{Packages: archive.Dependent, Way: archive.WithTests}}
-	if diff := cmp.Diff([]publisher.Submitted{{Release: release}, {Release: release, Try: try}}, open); err != nil || diff != "" {
+	if diff := cmp.Diff([]submit.Submitted{{Release: release}, {Release: release, Try: try}}, open); err != nil || diff != "" {
 		t.Fatalf("%v (-want +got):\n%s", err, diff)
 	}
 	if err := m.setOpenReleases(open[1:]); err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
 var (
@@ -42,14 +43,14 @@ type Signer interface {
 	// reprosign index sign does. If so configured (--wait), it also waits for listed
 	// packages that are not signed yet.
 	//
-	// root is the directory that is served to clients (see [publisher.Index].Root). If root
+	// root is the directory that is served to clients (see [signindex.Index].Root). If root
 	// is empty, it is derived from the path of the index.
 	Sign(ctx context.Context, index, root string) error
 	// Resume is like Sign, for an index that was requested before. It never waits for
 	// listed packages to be signed.
 	Resume(ctx context.Context, index, root string) error
 	// UpdatePackages updates the signature files of the packages that database lists. The
-	// packages are in dir. See [publisher.Client.UpdatePackageSignatures].
+	// packages are in dir. See [signindex.UpdatePackageSignatures].
 	UpdatePackages(ctx context.Context, database, dir string) error
 	// Verify checks a database against the evidence beside it.
 	Verify(ctx context.Context, database string) error
@@ -77,7 +78,7 @@ func (h *Hook) reportUnlisted(servedPath, signedPath string) {
 	}
 	// Left returns the files that have left the index. It warns if the tool seems to have
 	// worked on a stale copy of the repository.
-	for _, file := range publisher.ReadListed(servedPath).Left(signedPath, h.Warn) {
+	for _, file := range signindex.ReadListed(servedPath).Left(signedPath, h.Warn) {
 		h.Unlisted(file)
 	}
 }

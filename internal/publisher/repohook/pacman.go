@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/webfile"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
 // A repository has two databases: one with the packages, and one with their file lists too.
@@ -263,7 +263,7 @@ func (r *pacman) publish(dir string) error {
 // lists, and warns if it cannot.
 func (r *pacman) repairModes(dir string) {
 	names := webfile.Find(r.dir, filepath.Join("."+r.name, filepath.Base(dir)), func(string) bool { return true })
-	for _, file := range publisher.ReadListed(filepath.Join(dir, r.file(packagesKind))) {
+	for _, file := range signindex.ReadListed(filepath.Join(dir, r.file(packagesKind))) {
 		file = filepath.Base(file)
 		names = append(names, file, file+signatureEnding)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
 // PublisherSigner implements [Signer] with a [publisher.Client]. Call Close when it is no
@@ -21,9 +22,9 @@ type PublisherSigner struct {
 	// connection.
 	Trust func() (evidence.Trust, error)
 	// Report is called with the result of each signing request that produced one.
-	Report func(*publisher.IndexResult) error
+	Report func(*signindex.Result) error
 	// Name restricts which of the policy's indexes an index file may belong to.
-	Name publisher.IndexName
+	Name signindex.Name
 
 	client *publisher.Client
 }
@@ -46,14 +47,14 @@ func (s *PublisherSigner) connected(ctx context.Context) (c *publisher.Client, e
 }
 
 // choose reads an index and finds it in the policy.
-func (s *PublisherSigner) choose(ctx context.Context, index string) (x *publisher.Index, t publisher.IndexTarget, err error) {
+func (s *PublisherSigner) choose(ctx context.Context, index string) (x *signindex.Index, t signindex.Target, err error) {
 	if _, err := s.connected(ctx); err != nil {
 		return nil, t, err
 	}
-	if x, err = publisher.ReadIndex(index); err != nil {
+	if x, err = signindex.Read(index); err != nil {
 		return nil, t, err
 	}
-	t, err = s.client.ChooseIndex(x, s.Name)
+	t, err = signindex.Choose(s.client, x, s.Name)
 	return x, t, err
 }
 
@@ -86,7 +87,7 @@ func (s *PublisherSigner) sign(ctx context.Context, index, root string, mayAwait
 	x.Root = cmp.Or(root, x.Root)
 	c := *s.client
 	c.AwaitPackages = c.AwaitPackages && mayAwaitPackages
-	result, err := c.SignIndex(ctx, x, target)
+	result, err := signindex.Sign(ctx, &c, x, target)
 	if result == nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func (s *PublisherSigner) UpdatePackages(ctx context.Context, database, dir stri
 	if err != nil {
 		return err
 	}
-	return s.client.UpdatePackageSignatures(ctx, x, func(file string) string { return filepath.Join(dir, file) })
+	return signindex.UpdatePackageSignatures(ctx, s.client, x, func(file string) string { return filepath.Join(dir, file) })
 }
 
 // Verify implements [Signer].
@@ -109,5 +110,5 @@ func (s *PublisherSigner) Verify(ctx context.Context, database string) error {
 	if err != nil {
 		return err
 	}
-	return publisher.VerifyDatabase(ctx, database, trust, s.connected)
+	return signindex.VerifyDatabase(ctx, database, trust, s.connected)
 }

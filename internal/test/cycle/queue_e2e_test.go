@@ -21,6 +21,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/status/backlog"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -102,11 +103,11 @@ func TestE2EAQueuedRequestGetsItsDeadlineWhenItIsOpenedAndIsFollowedToItsSignatu
 		}
 	}
 
-	c := &publisher.Client{Conn: h.PublisherConn, Trust: evidence.Trust{Policy: h.Pinned}, Deadline: time.Now().Add(testkit.Patience)}
-	var results []publisher.WaitResult
+	c := &submit.Client{Client: &publisher.Client{Conn: h.PublisherConn, Trust: evidence.Trust{Policy: h.Pinned}, Deadline: time.Now().Add(testkit.Patience)}}
+	var results []submit.WaitResult
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
-		results = c.Wait(t.Context(), []query.Target{query.Submitted(last, last)}, publisher.WaitOptions{Until: "signed"})
+		results = c.Wait(t.Context(), []query.Target{query.Submitted(last, last)}, submit.WaitOptions{Until: "signed"})
 	})
 	finish(t, h, ids[0])
 	h.AwaitState(t, ids[window], bus.StateBuilding)

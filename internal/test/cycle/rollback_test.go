@@ -18,6 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/rollback"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -71,15 +74,15 @@ func (v *twoIndexes) newPublisher() *publisher.Client {
 	return c
 }
 
-func ignoreResult(*publisher.IndexResult) error { return nil }
+func ignoreResult(*signindex.Result) error { return nil }
 
-func (v *twoIndexes) publish(t *testing.T, p publisher.Publication) {
+func (v *twoIndexes) publish(t *testing.T, p publish.Publication) {
 	t.Helper()
-	testkit.Check(t, v.newPublisher().PublishAll(t.Context(), p, ignoreResult))
+	testkit.Check(t, publish.All(t.Context(), v.newPublisher(), p, ignoreResult))
 }
 
 // rollBack calls RollBack, agrees to each question after it has called whenAsked, and returns the number of questions.
-func (v *twoIndexes) rollBack(t *testing.T, q admin.Rollback, whenAsked func()) (questions int) {
+func (v *twoIndexes) rollBack(t *testing.T, q rollback.Options, whenAsked func()) (questions int) {
 	t.Helper()
 	record := func(format string, args ...any) { v.printed = append(v.printed, fmt.Sprintf(format, args...)) }
 	c := admin.Client{Note: record, Warn: record, Done: record, Hint: record}
@@ -89,7 +92,7 @@ func (v *twoIndexes) rollBack(t *testing.T, q admin.Rollback, whenAsked func()) 
 		return true, nil
 	}
 	q.Keys = v.adminKeys
-	testkit.Check(t, c.RollBack(t.Context(), v.newPublisher(), q, ignoreResult))
+	testkit.Check(t, rollback.Run(t.Context(), c, v.newPublisher(), q, ignoreResult))
 	return questions
 }
 
@@ -98,7 +101,7 @@ func (v *twoIndexes) wantListed(t *testing.T, want ...string) {
 	t.Helper()
 	for _, index := range []string{"dists/stable/Release", "repodata/repomd.xml"} {
 		var got []string
-		testkit.Check(t, testkit.Must(publisher.ReadIndex(filepath.Join(v.www, index))).Packages(func(e repoindex.Entry) error {
+		testkit.Check(t, testkit.Must(signindex.Read(filepath.Join(v.www, index))).Packages(func(e repoindex.Entry) error {
 			got = append(got, strings.TrimSuffix(e.Version, "-1"))
 			return nil
 		}))
@@ -121,9 +124,9 @@ func (v *twoIndexes) wantWithdrawn(t *testing.T, want ...string) {
 func TestARollbackAsksOnceAndTakesAptAndDnfToTheSameRelease(t *testing.T) {
 	t.Parallel()
 	v := startTwoIndexes(t, "1.0", "1.1", "1.2")
-	v.publish(t, publisher.Publication{Dir: v.www, Keep: "all", Add: slices.Concat(v.files["1.0"], v.files["1.1"], v.files["1.2"])})
+	v.publish(t, publish.Publication{Dir: v.www, Keep: "all", Add: slices.Concat(v.files["1.0"], v.files["1.1"], v.files["1.2"])})
 
-	toDeb := admin.Rollback{Packages: v.files["1.0"][:1], Dir: v.www}
+	toDeb := rollback.Options{Packages: v.files["1.0"][:1], Dir: v.www}
 	if n := v.rollBack(t, toDeb, func() { v.wantWithdrawn(t) }); n != 1 {
 		t.Errorf("%d questions, want 1", n)
 	}
@@ -131,7 +134,7 @@ func TestARollbackAsksOnceAndTakesAptAndDnfToTheSameRelease(t *testing.T) {
 	v.wantWithdrawn(t, "1.2")
 	harness.Expect(t, strings.Join(v.printed, "\n"), "hello 1.1 is skipped because", "hello 1.1-1 is skipped because")
 
-	if n := v.rollBack(t, admin.Rollback{Packages: []string{"hello"}, Dir: v.www}, func() {}); n != 0 {
+	if n := v.rollBack(t, rollback.Options{Packages: []string{"hello"}, Dir: v.www}, func() {}); n != 0 {
 		t.Errorf("a repeated rollback has %d questions, want 0", n)
 	}
 	v.wantListed(t, "1.0")

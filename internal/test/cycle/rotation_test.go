@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -44,7 +45,7 @@ func TestAPublisherWithTheFirstTrustFileWritesForTheNewestPolicy(t *testing.T) {
 	fetch := func() *evidence.Bundle {
 		client.Deadline = time.Now().Add(testkit.Patience)
 		client.Conn.RepeatUntil(client.Deadline) // The command also asks again after a lost connection.
-		results := client.Wait(t.Context(), []query.Target{{Digest: release}}, publisher.WaitOptions{Until: "signed", OutDir: dir, BinarySignatures: true})
+		results := (&submit.Client{Client: client}).Wait(t.Context(), []query.Target{{Digest: release}}, submit.WaitOptions{Until: "signed", OutDir: dir, BinarySignatures: true})
 		testkit.Check(t, results[0].Err)
 		return testkit.Must(verify.ReadBundle(filepath.Join(dir, release.String()+".evidence.json")))
 	}

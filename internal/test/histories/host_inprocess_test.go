@@ -14,6 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/rollback"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -53,14 +56,14 @@ func (v *vendor) execute(ctx context.Context, busURL string, args []string, out 
 	}
 	switch args[0] {
 	case "publish":
-		return c.PublishAll(ctx, parsePublication(args[1:]), out.printResult)
+		return publish.All(ctx, c, parsePublication(args[1:]), out.printResult)
 	case "rollback":
-		return admins.RollBack(ctx, c, parseRollback(args[1:]), out.printResult)
+		return rollback.Run(ctx, admins, c, parseRollback(args[1:]), out.printResult)
 	}
 	return fmt.Errorf("the test does not know the command %s", args[0])
 }
 
-func parsePublication(args []string) (p publisher.Publication) {
+func parsePublication(args []string) (p publish.Publication) {
 	flags := indexFlags(&p.Name)
 	flags.StringVar(&p.Remote, "remote", "", "")
 	flags.StringVar(&p.Keep, "keep", "", "")
@@ -81,7 +84,7 @@ func parsePublication(args []string) (p publisher.Publication) {
 	return p
 }
 
-func parseRollback(args []string) (q admin.Rollback) {
+func parseRollback(args []string) (q rollback.Options) {
 	flags := indexFlags(&q.Index)
 	flags.StringVar(&q.Remote, "remote", "", "")
 	flags.StringVar(&q.Reason, "reason", "", "")
@@ -91,7 +94,7 @@ func parseRollback(args []string) (q admin.Rollback) {
 	return q
 }
 
-func indexFlags(name *publisher.IndexName) *pflag.FlagSet {
+func indexFlags(name *signindex.Name) *pflag.FlagSet {
 	flags := pflag.NewFlagSet("reprosign", pflag.PanicOnError)
 	flags.StringVar(&name.Suite, "suite", "", "")
 	flags.StringVar(&name.Index, "index", "", "")
@@ -116,7 +119,7 @@ func (c *console) printEvent(e publisher.Event) {
 	}
 }
 
-func (c *console) printResult(r *publisher.IndexResult) error {
+func (c *console) printResult(r *signindex.Result) error {
 	if r.Verdict != nil {
 		for _, problem := range r.Verdict.Problems {
 			c.printf("refused: %s", problem)

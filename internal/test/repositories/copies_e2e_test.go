@@ -19,6 +19,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/publisher/repohook"
+	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
@@ -50,7 +52,7 @@ func (p *publisherFixture) wantStale(t *testing.T, add ...string) {
 func (p *publisherFixture) wantStaleWith(t *testing.T, advice string, add ...string) {
 	t.Helper()
 	made := p.IndexDevice.Made.Load()
-	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: add})
+	_, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Add: add})
 	if !errors.Is(err, publisher.ErrRefused) {
 		t.Fatalf("a stale copy: %v, want a refusal", err)
 	}
@@ -78,8 +80,8 @@ func TestE2EPublishContinuesACopyWithoutLinks(t *testing.T) {
 
 	// The copy has an interrupted run, whose index is signed before the next run begins.
 	p.IndexDevice.Fail(key.ErrUnavailable)
-	interrupted := publisher.Publication{Dir: p.dir, Add: []string{buildDeb(t, "q", "1")}}
-	if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), interrupted); err == nil {
+	interrupted := publish.Publication{Dir: p.dir, Add: []string{buildDeb(t, "q", "1")}}
+	if _, err := publish.One(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, interrupted); err == nil {
 		t.Fatal("signed without the device")
 	}
 	p.IndexDevice.Recover()
@@ -108,7 +110,7 @@ func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
 	p.wantStale(t) // an upload would take clients back
 	wantListed(t, p.releaseFile(), "hello 1")
 
-	result := testkit.Must(p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Supersede: true}))
+	result := testkit.Must(publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Supersede: true}))
 	if want := []string{"pool/stable/first_1_amd64.deb"}; !slices.Equal(result.Left, want) {
 		t.Errorf("%q left the index with --supersede, want %q", result.Left, want)
 	}
@@ -133,7 +135,7 @@ func TestE2EACopySupersedesAnIndexWhoseDateIsSecondsAhead(t *testing.T) {
 	}
 
 	p.dir = stale
-	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Supersede: true})
+	_, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Supersede: true})
 	testkit.Check(t, err)
 	wantListed(t, p.releaseFile(), "p0 1")
 }
@@ -147,8 +149,8 @@ func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {
 
 	// The request of the first job waits for the device while the second job begins.
 	a.IndexDevice.Fail(key.ErrUnavailable)
-	waiting := publisher.Publication{Dir: first.dir, Add: []string{buildDeb(t, "first", "1")}}
-	if _, err := first.client.Publish(first.interruptAt(t, key.Fault(key.ErrUnavailable)), waiting); err == nil {
+	waiting := publish.Publication{Dir: first.dir, Add: []string{buildDeb(t, "first", "1")}}
+	if _, err := publish.One(first.interruptAt(t, key.Fault(key.ErrUnavailable)), first.client, waiting); err == nil {
 		t.Fatal("signed without the device")
 	}
 	second.onWait = func(reason string) {
@@ -156,7 +158,7 @@ func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {
 			a.IndexDevice.Recover()
 		}
 	}
-	_, err := second.client.Publish(t.Context(), publisher.Publication{Dir: second.dir, Add: []string{buildDeb(t, "second", "1")}})
+	_, err := publish.One(t.Context(), second.client, publish.Publication{Dir: second.dir, Add: []string{buildDeb(t, "second", "1")}})
 	harness.Expect(t, fmt.Sprint(err), "does not have the last signed index")
 	wantListed(t, second.releaseFile(), "hello 1")
 	first.publish(t, nil)
@@ -183,7 +185,7 @@ func TestE2EPublishFailsIfTheCoordinatorDoesNotCheckTheCopy(t *testing.T) {
 	t.Parallel()
 	refusing := func(s coordinator.Store) coordinator.Store { return invalidContinuation{s} }
 	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: refusing}))
-	_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", "1")}})
+	_, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", "1")}})
 	if bus.KindOf(err) != bus.KindInvalid || osfile.Exists(p.releaseFile()) {
 		t.Errorf("got %v, want the refusal and no index", err)
 	}
@@ -199,7 +201,7 @@ func TestE2ERepoSignTellsWhatLeavesTheDatabase(t *testing.T) {
 		Unlisted: func(file string) { unlisted = append(unlisted, file) },
 		Signer: &repohook.PublisherSigner{
 			Connect: func(context.Context) (*publisher.Client, error) { return p.client, nil },
-			Report:  func(*publisher.IndexResult) error { return nil },
+			Report:  func(*signindex.Result) error { return nil },
 		},
 	}
 	testkit.Check(t, hook.Pacman(t.Context(), []string{"repo-add", filepath.Join(p.dir, "core.db.tar.gz"), sesame}))
@@ -228,7 +230,7 @@ func TestE2EPublishKeepsTheFieldsOfTheReleaseFile(t *testing.T) {
 	t.Parallel()
 	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	set := func(fields ...string) error {
-		_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Fields: fields, AcceptsLosses: true})
+		_, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Fields: fields, AcceptsLosses: true})
 		return err
 	}
 	wantStart := func(want string) {

@@ -25,6 +25,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
@@ -66,9 +68,9 @@ func newPublisherFixture(t *testing.T, a *harness.Repository) *publisherFixture 
 
 // publish publishes the repository with the package files in add, and fails the test unless
 // the error matches want. A nil want requires success.
-func (p *publisherFixture) publish(t *testing.T, want error, add ...string) *publisher.IndexResult {
+func (p *publisherFixture) publish(t *testing.T, want error, add ...string) *signindex.Result {
 	t.Helper()
-	result, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: add})
+	result, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Add: add})
 	if !errors.Is(err, want) {
 		t.Fatalf("publishing %q: %v, want %v", add, err, want)
 	}
@@ -103,7 +105,7 @@ func (p *publisherFixture) changePolicy(t *testing.T, change func(*policy.Suite)
 // of "name version" strings.
 func wantListed(t *testing.T, index string, want ...string) {
 	t.Helper()
-	x, err := publisher.ReadIndex(index)
+	x, err := signindex.Read(index)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,14 +193,14 @@ func TestE2EARefusedPublishChangesNothingAndBlocksNothing(t *testing.T) {
 	}
 
 	p.StopSigner()
-	if _, err := p.client.Publish(p.interruptAt(t, "signer"), publisher.Publication{Dir: p.dir, Add: []string{lower}}); err == nil || errors.Is(err, publisher.ErrRefused) {
+	if _, err := publish.One(p.interruptAt(t, "signer"), p.client, publish.Publication{Dir: p.dir, Add: []string{lower}}); err == nil || errors.Is(err, publisher.ErrRefused) {
 		t.Fatalf("without a signer: %v", err)
 	}
 	p.StartSigner(t)
 	for range 2 {
 		p.publish(t, nil, world)
 		wantListed(t, release, "hello 1.10", "world 1")
-		if _, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Remove: []string{world}}); err != nil {
+		if _, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Remove: []string{world}}); err != nil {
 			t.Fatal(err)
 		}
 		wantListed(t, release, "hello 1.10")
@@ -236,15 +238,15 @@ func TestE2EPublishKnowsTheSignersRefusalOfADate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	x, err := publisher.ReadIndex(ahead)
+	x, err := signindex.Read(ahead)
 	if err != nil {
 		t.Fatal(err)
 	}
 	suite := &p.Version.Suites[0]
-	if _, err := p.client.SignIndex(t.Context(), x, publisher.IndexTarget{Suite: suite, Index: &suite.Indexes[0]}); err != nil {
+	if _, err := signindex.Sign(t.Context(), p.client, x, signindex.Target{Suite: suite, Index: &suite.Indexes[0]}); err != nil {
 		t.Fatal(err)
 	}
-	_, err = p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir})
+	_, err = publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir})
 	if !errors.Is(err, publisher.ErrRefused) || strings.Contains(err.Error(), "asking") || strings.Count(fmt.Sprint(p.warnings), "retrying") != 1 {
 		t.Errorf("%v, after the notices %q", err, p.warnings)
 	}
@@ -287,7 +289,7 @@ func TestE2EPublishFollowsThePolicy(t *testing.T) {
 
 	// This decision is never signed, because the next policy names another certificate.
 	a.IndexDevice.Fail(key.ErrUnavailable)
-	if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), publisher.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", "2")}}); err == nil {
+	if _, err := publish.One(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, publish.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", "2")}}); err == nil {
 		t.Fatal("signed without the device")
 	}
 	swap := func(s *policy.Suite) {
@@ -315,7 +317,7 @@ func TestE2EPublishKeepsTwoIndexesWithOneNameApart(t *testing.T) {
 	second.Name = "second"
 	two.Suites[0].Indexes = []policy.Index{two.Suites[0].Indexes[0], second}
 	p.client.Policy = &two
-	if _, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Name: publisher.IndexName{Index: "second"}}); failure.StatusOf(err) != failure.Usage {
+	if _, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Name: signindex.Name{Index: "second"}}); failure.StatusOf(err) != failure.Usage {
 		t.Errorf("another index in the same place: %v", err)
 	}
 }

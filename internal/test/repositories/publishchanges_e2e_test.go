@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/publish"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -20,12 +20,12 @@ func TestE2EPublishTellsTheChangesOfTheInterruptedRunThatItFinishes(t *testing.T
 		{"3", "missing.deb", "[hello: 2 -> 3 (amd64)]"},
 	} {
 		p.IndexDevice.Fail(key.ErrUnavailable)
-		interrupted := publisher.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", c.interrupted)}}
-		if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), interrupted); err == nil {
+		interrupted := publish.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", c.interrupted)}}
+		if _, err := publish.One(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, interrupted); err == nil {
 			t.Fatal("an index was published without the device")
 		}
 		p.IndexDevice.Recover()
-		result, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Add: []string{c.next}})
+		result, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Add: []string{c.next}})
 		if result == nil {
 			t.Fatalf("no result for %s: %v", c.next, err)
 		}

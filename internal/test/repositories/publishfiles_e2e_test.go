@@ -13,6 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -76,8 +77,8 @@ func TestE2EAPackageOfAnotherSuiteIsRefusedUntilTheIndexCountsThatSuite(t *testi
 	})
 	s.decide("testing", "signed", "aa")
 	s.sign(publisher.ErrRefused, "aa", "bb")
-	x := testkit.Must(publisher.ReadIndex(s.releaseFile()))
-	result, _ := s.client.CheckIndex(t.Context(), x, testkit.Must(s.client.ChooseIndex(x, publisher.IndexName{})))
+	x := testkit.Must(signindex.Read(s.releaseFile()))
+	result, _ := signindex.Check(t.Context(), s.client, x, testkit.Must(signindex.Choose(s.client, x, signindex.Name{})))
 	harness.Expect(t, fmt.Sprint(result.Verdict.Problems), "aa_1.0_amd64.deb: it was decided in suite testing", "--suite stable", "`also: [testing]`",
 		"bb_1.0_amd64.deb: no decision in the log names it")
 

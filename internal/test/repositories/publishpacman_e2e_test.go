@@ -15,6 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -68,7 +70,7 @@ func TestE2EPacmanFindsTheFilesOfPublishedPackages(t *testing.T) {
 	p.publish(t, nil, sesame)
 	for range 2 {
 		p.publish(t, nil, doc)
-		if _, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Remove: []string{doc}}); err != nil {
+		if _, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Remove: []string{doc}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,16 +93,16 @@ func TestE2EPacmanFindsTheFilesOfPublishedPackages(t *testing.T) {
 // checkAndSign wants the same kind of error from both.
 func (p *publisherFixture) checkAndSign(t *testing.T, want error, path string) {
 	t.Helper()
-	x, err := publisher.ReadIndex(path)
+	x, err := signindex.Read(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	target, err := p.client.ChooseIndex(x, publisher.IndexName{Index: "main"})
+	target, err := signindex.Choose(p.client, x, signindex.Name{Index: "main"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, checked := p.client.CheckIndex(t.Context(), x, target)
-	_, signed := p.client.CheckAndSignIndex(t.Context(), x, target)
+	_, checked := signindex.Check(t.Context(), p.client, x, target)
+	_, signed := signindex.CheckAndSign(t.Context(), p.client, x, target)
 	if !errors.Is(checked, want) || !errors.Is(signed, want) {
 		t.Fatalf("checking %s: %v; signing it: %v; want %v", path, checked, signed, want)
 	}
@@ -112,13 +114,13 @@ func TestE2ETheFilesDatabaseOfRepoAddIsSignedWithItsDatabase(t *testing.T) {
 	database, files := filepath.Join(p.dir, "core.db.tar.gz"), filepath.Join(p.dir, "core.files.tar.gz")
 	w.Run(t, 0, "repo-add", database, sesame)
 	signAgain := func(interruptAt string) error {
-		x, err := publisher.ReadIndex(database)
+		x, err := signindex.Read(database)
 		if err != nil {
 			t.Fatal(err)
 		}
-		target, err := p.client.ChooseIndex(x, publisher.IndexName{})
+		target, err := signindex.Choose(p.client, x, signindex.Name{})
 		if err == nil {
-			_, err = p.client.SignIndex(p.interruptAt(t, interruptAt), x, target)
+			_, err = signindex.Sign(p.interruptAt(t, interruptAt), p.client, x, target)
 		}
 		return err
 	}

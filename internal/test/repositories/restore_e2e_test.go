@@ -21,7 +21,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
@@ -88,7 +89,7 @@ func TestE2EANewDirectoryNeedsAVersionOfEachListedPackage(t *testing.T) {
 	s := newServedSuite(t, harness.Options{})
 	bad := buildDeb(t, "bad", "1")
 	all := []string{buildDeb(t, "hello", "1"), buildDeb(t, "world", "1"), bad}
-	testkit.Must(s.client.Publish(t.Context(), publisher.Publication{Dir: s.dir, Add: all, Fields: []string{"Origin=Example"}}))
+	testkit.Must(publish.One(t.Context(), s.client, publish.Publication{Dir: s.dir, Add: all, Fields: []string{"Origin=Example"}}))
 	s.withdraw(attest.Withdrawal{File: attest.SHA256(testkit.Must(os.ReadFile(bad)))})
 
 	s.dir = t.TempDir()
@@ -98,7 +99,7 @@ func TestE2EANewDirectoryNeedsAVersionOfEachListedPackage(t *testing.T) {
 	wantListed(t, s.releaseFile(), "hello 2", "world 1")
 	harness.Expect(t, string(testkit.Must(os.ReadFile(s.releaseFile()))), "Origin: Example\n")
 
-	result := testkit.Must(s.client.Publish(t.Context(), publisher.Publication{Dir: t.TempDir(), Add: []string{newer}, Supersede: true}))
+	result := testkit.Must(publish.One(t.Context(), s.client, publish.Publication{Dir: t.TempDir(), Add: []string{newer}, Supersede: true}))
 	if got := fmt.Sprint(result.Left); got != "[pool/stable/world_1_amd64.deb]" {
 		t.Errorf("%s left the index, want world", got)
 	}
@@ -135,13 +136,13 @@ func TestE2EAnInterruptedRestoreCanBeRepeated(t *testing.T) {
 	p.dir = filepath.Join(t.TempDir(), "lost")
 
 	p.IndexDevice.Fail(key.ErrUnavailable)
-	restore := publisher.Publication{Dir: p.dir, Add: []string{mirror}, Restore: true, AcceptsLosses: true}
-	if _, err := p.client.Publish(p.interruptAt(t, key.Fault(key.ErrUnavailable)), restore); err == nil {
+	restore := publish.Publication{Dir: p.dir, Add: []string{mirror}, Restore: true, AcceptsLosses: true}
+	if _, err := publish.One(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, restore); err == nil {
 		t.Fatal("signed without the device")
 	}
 	p.IndexDevice.Recover()
 	restore.Add = nil // The first run has put the file back.
-	testkit.Must(p.client.Publish(t.Context(), restore))
+	testkit.Must(publish.One(t.Context(), p.client, restore))
 	wantListed(t, p.releaseFile(), "hello 1")
 	wantApt(t, 0, p.dir, p.IndexCertificate)
 }
@@ -186,7 +187,7 @@ func (p *publisherFixture) restoreError(t *testing.T, dir string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	_, err := p.client.Publish(ctx, publisher.Publication{Dir: dir, Add: []string{p.dir}, Restore: true, AcceptsLosses: true})
+	_, err := publish.One(ctx, p.client, publish.Publication{Dir: dir, Add: []string{p.dir}, Restore: true, AcceptsLosses: true})
 	return err
 }
 
@@ -197,8 +198,8 @@ func TestE2EARestoreDoesNotBelieveTheCoordinator(t *testing.T) {
 	earlier := p.publish(t, nil, buildDeb(t, "hello", "1")).Request
 	// Decisions have times in whole seconds.
 	decided := func() attest.Time {
-		x := testkit.Must(p.client.LastSigned(t.Context(), p.target()))
-		return testkit.Must(p.client.VerifySigned(t.Context(), x)).Decided
+		x := testkit.Must(signindex.LastSigned(t.Context(), p.client, p.target()))
+		return testkit.Must(signindex.VerifySigned(t.Context(), p.client, x)).Decided
 	}
 	then := decided()
 	for i := 0; decided() == then; i++ {
@@ -221,9 +222,9 @@ func TestE2EARestoreDoesNotBelieveTheCoordinator(t *testing.T) {
 	harness.Expect(t, fmt.Sprint(p.restoreError(t, p.dir)), "but the coordinator's last signed index at", "nothing was restored")
 }
 
-func (p *publisherFixture) target() publisher.IndexTarget {
+func (p *publisherFixture) target() signindex.Target {
 	suite := &p.Version.Suites[0]
-	return publisher.IndexTarget{Suite: suite, Index: &suite.Indexes[0]}
+	return signindex.Target{Suite: suite, Index: &suite.Indexes[0]}
 }
 
 func TestE2EAPublisherDownloadsOnlyTheFilesOfASignedIndex(t *testing.T) {

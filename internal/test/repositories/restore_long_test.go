@@ -13,7 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -164,12 +165,12 @@ func TestLongARestoreGoesOnIfTheLastSignedIndexIsReplacedDuringItsDownload(t *te
 	}
 	store.pieces.Store(&replace)
 
-	for _, place := range []publisher.Publication{{Dir: t.TempDir()}, {Remote: t.TempDir()}} {
+	for _, place := range []publish.Publication{{Dir: t.TempDir()}, {Remote: t.TempDir()}} {
 		store.last.Store(&earlier)
 		place.Add = []string{p.dir}
 		place.Restore = true
 		place.AcceptsLosses = true
-		testkit.Check(t, p.client.PublishAll(t.Context(), place, func(*publisher.IndexResult) error { return nil }))
+		testkit.Check(t, publish.All(t.Context(), p.client, place, func(*signindex.Result) error { return nil }))
 		p.dir = place.Dir + place.Remote
 		wantListed(t, p.releaseFile(), "hello 1", "world 1")
 	}

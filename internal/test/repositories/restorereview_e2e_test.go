@@ -15,6 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -78,7 +80,7 @@ func (v *mixedVendor) wantHello(versions string) {
 	v.t.Helper()
 	for _, index := range []string{"dists/stable/Release", "repodata/repomd.xml"} {
 		var listed []string
-		testkit.Check(v.t, testkit.Must(publisher.ReadIndex(v.in("www/"+index))).Packages(func(e repoindex.Entry) error {
+		testkit.Check(v.t, testkit.Must(signindex.Read(v.in("www/"+index))).Packages(func(e repoindex.Entry) error {
 			if e.Name == "hello" {
 				listed = append(listed, strings.TrimSuffix(e.Version, "-1"))
 			}
@@ -136,11 +138,11 @@ func TestE2EARestoreAsksAtATerminalAndAdoptsOnlyTheIndexThatItHasShown(t *testin
 	hello := buildDeb(t, "hello", "1")
 	p.publish(t, nil, hello)
 	signElsewhere := func(label string) {
-		testkit.Must(p.client.Publish(t.Context(), publisher.Publication{Dir: t.TempDir(), Add: []string{hello}, Fields: []string{"Description=" + label}}))
+		testkit.Must(publish.One(t.Context(), p.client, publish.Publication{Dir: t.TempDir(), Add: []string{hello}, Fields: []string{"Description=" + label}}))
 	}
 	restore := func(answer func() bool) error {
 		confirm := func(context.Context, string) (bool, error) { return answer(), nil }
-		_, err := p.client.Publish(t.Context(), publisher.Publication{Dir: p.dir, Restore: true, Confirm: confirm})
+		_, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Restore: true, Confirm: confirm})
 		return err
 	}
 	signElsewhere("first")
@@ -151,7 +153,7 @@ func TestE2EARestoreAsksAtATerminalAndAdoptsOnlyTheIndexThatItHasShown(t *testin
 		signElsewhere("second")
 		return true
 	}
-	if err := restore(signMeanwhile); !errors.Is(err, publisher.ErrStale) {
+	if err := restore(signMeanwhile); !errors.Is(err, publish.ErrStale) {
 		t.Errorf("with an index that was signed during the question: %v, want a refusal", err)
 	}
 	testkit.Check(t, restore(func() bool { return true }))

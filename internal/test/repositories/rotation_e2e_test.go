@@ -25,6 +25,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/publisher/repohook"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
@@ -225,7 +226,7 @@ var pacmanTools = map[string]func(t *testing.T, k *keyChange, w *harness.Workspa
 		}
 		hook := repohook.Hook{Timeout: testkit.Patience, Stdout: t.Output(), Stderr: t.Output(), Warn: t.Logf, Signer: &repohook.PublisherSigner{
 			Connect: func(context.Context) (*publisher.Client, error) { return k.client, nil },
-			Report:  func(*publisher.IndexResult) error { return nil },
+			Report:  func(*signindex.Result) error { return nil },
 		}}
 		if err := hook.Pacman(t.Context(), append([]string{"repo-add", filepath.Join(k.dir, "main.db.tar.gz")}, add...)); err != nil {
 			t.Fatal(err)
@@ -278,12 +279,12 @@ func TestE2EARenewalIsContinuedAndBringsNoOldDatabaseBack(t *testing.T) {
 	// As if the run had ended before it wrote the files database, and before it wrote anything.
 	for _, lost := range []string{"main.files*", "*"} {
 		w.Run(t, 0, "sh", "-c", `cp -a before/`+lost+` "$0"`, k.dir)
-		x, err := publisher.ReadIndex(filepath.Join(k.dir, "main.db.tar.zst"))
+		x, err := signindex.Read(filepath.Join(k.dir, "main.db.tar.zst"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		suite := &k.Version.Suites[0]
-		_, err = k.client.CheckAndSignIndex(t.Context(), x, publisher.IndexTarget{Suite: suite, Index: &suite.Indexes[0]})
+		_, err = signindex.CheckAndSign(t.Context(), k.client, x, signindex.Target{Suite: suite, Index: &suite.Indexes[0]})
 		if diff := cmp.Diff(signed, filesBelow(t, k.dir), timeless); err != nil || diff != "" {
 			t.Fatalf("without %s: %v; the second run wrote (-first +second):\n%s", lost, err, diff)
 		}
@@ -349,10 +350,10 @@ func TestE2EADatabaseWhoseKeyWasReplacedAfterItsDecisionIsSignedByTheNextRun(t *
 	file, database := k.signedPackage(t, w, "early", "1-1"), filepath.Join(k.dir, "main.db.tar.gz")
 	w.Run(t, 0, "sh", "-c", `mv "$1.sig" sig && repo-add "$0" "$1" && mv sig "$1.sig"`, database, file)
 	sign := func(ctx context.Context) error {
-		x, err := publisher.ReadIndex(database)
+		x, err := signindex.Read(database)
 		if err == nil {
 			suite := &k.Version.Suites[0]
-			_, err = k.client.CheckAndSignIndex(ctx, x, publisher.IndexTarget{Suite: suite, Index: &suite.Indexes[0]})
+			_, err = signindex.CheckAndSign(ctx, k.client, x, signindex.Target{Suite: suite, Index: &suite.Indexes[0]})
 		}
 		return err
 	}

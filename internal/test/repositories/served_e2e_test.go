@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -89,12 +89,12 @@ func (s *servedSuite) sign(want error, names ...string) attest.Digest {
 	w := harness.Workspace{Dir: filepath.Join(s.dir, "dists/stable")}
 	w.Write(s.t, "Release", index.Release)
 	w.Write(s.t, "main/binary-amd64/Packages", index.List)
-	x, err := publisher.ReadIndex(filepath.Join(w.Dir, "Release"))
+	x, err := signindex.Read(filepath.Join(w.Dir, "Release"))
 	testkit.Check(s.t, err)
-	target, err := s.client.ChooseIndex(x, publisher.IndexName{})
+	target, err := signindex.Choose(s.client, x, signindex.Name{})
 	testkit.Check(s.t, err)
 	s.warnings = nil
-	if _, err := s.client.CheckAndSignIndex(s.t.Context(), x, target); !errors.Is(err, want) {
+	if _, err := signindex.CheckAndSign(s.t.Context(), s.client, x, target); !errors.Is(err, want) {
 		s.t.Fatalf("signing an index of %q: %v, want %v", names, err, want)
 	}
 	return attest.SHA256([]byte(index.Release))

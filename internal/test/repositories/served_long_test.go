@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/publish"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
@@ -105,7 +105,7 @@ func (invalidLookups) ChangedFiles(context.Context, []string, int64) (bus.Change
 func TestLongPublishFailsIfItCannotLookUpTheEvidence(t *testing.T) {
 	t.Parallel()
 	s := newServedSuite(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return invalidLookups{s} }})
-	_, err := s.client.Publish(t.Context(), publisher.Publication{Dir: s.dir, Add: []string{buildDeb(t, "hello", "1")}})
+	_, err := publish.One(t.Context(), s.client, publish.Publication{Dir: s.dir, Add: []string{buildDeb(t, "hello", "1")}})
 	if bus.KindOf(err) != bus.KindInvalid {
 		t.Errorf("got %v, want the refusal", err)
 	}

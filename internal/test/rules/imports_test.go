@@ -60,7 +60,7 @@ var owners = map[string][]string{
 	"database/sql":                         {"coordinator/store", "migrations"},
 	"filippo.io/age":                       {"internal/keys/sealed", "internal/operate/backup"},
 	"filippo.io/mldsa":                     {"attest"},
-	"github.com/ProtonMail/go-crypto":      {"attest/openpgp", "internal/publisher/keyringdir", "internal/pure/issuer"},
+	"github.com/ProtonMail/go-crypto":      {"attest/openpgp", "internal/release/keyring", "internal/pure/issuer"},
 	"github.com/anchore/go-lzo":            {"attest/repoindex/internal/compression"},
 	"github.com/cloudflare/circl":          {"internal/keys/sealed"},
 	"github.com/hiddeco/sshsig":            {"internal/source/gitsource"},

@@ -1,0 +1,48 @@
+package publish
+
+import (
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/format/repository"
+)
+
+// An apt index that this program writes has the component main. If the publisher chooses
+// another component, the index has both, and they list the same packages. That other
+// component is called the twin of main.
+
+// twinIn returns the twin of main in the index file at indexPath, or "" if there is none or
+// the file cannot be read.
+func twinIn(format policy.IndexFormat, indexPath string) string {
+	if format != policy.IndexApt {
+		return ""
+	}
+	content, _ := os.ReadFile(indexPath) // The code that reads the entries reports this error.
+	return repository.TwinOfMain(content)
+}
+
+// withTwinAsMain returns entries without the duplicates in the component twin, so that a
+// comparison sees each change once. If no entry is in main, as in another tool's index, it
+// moves the twin's entries to main instead.
+func withTwinAsMain(entries []repoindex.Entry, twin string) []repoindex.Entry {
+	if twin == "" {
+		return entries
+	}
+	hasMain := slices.ContainsFunc(entries, func(e repoindex.Entry) bool { return strings.HasPrefix(e.List, repository.MainComponent+"/") })
+	var kept []repoindex.Entry
+	for _, e := range entries {
+		list, isInTwin := strings.CutPrefix(e.List, twin+"/")
+		if isInTwin && hasMain {
+			continue
+		}
+		if isInTwin {
+			e.List = path.Join(repository.MainComponent, list)
+		}
+		kept = append(kept, e)
+	}
+	return kept
+}

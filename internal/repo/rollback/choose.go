@@ -1,0 +1,271 @@
+package rollback
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/operate/admin"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
+)
+
+// choose decides what the rollback does to each index. It collects the facts (the files
+// that each index has listed, their releases and their withdrawals), and has [offer.Choose]
+// compute the plans from them. It changes nothing on the server or in the repository.
+func (r *rollback) choose(ctx context.Context) error {
+	if err := r.openIndexes(ctx); err != nil {
+		return err
+	}
+	for _, argument := range r.Packages {
+		if err := r.addRequest(ctx, argument); err != nil {
+			return err
+		}
+	}
+	if err := r.readFacts(ctx); err != nil {
+		return err
+	}
+
+	// The next three steps use trial runs of offer.Choose to find out what is still missing:
+	//   - Releases that the server's history lacks are moved out of r.requests.
+	//   - Files that left an index before the server began to record its history are added to
+	//     the facts.
+	//   - So are the packages that one index needs in order to go back to the same release as
+	//     the other.
+	r.setAsideUnlisted()
+	for _, x := range r.indexes {
+		if err := x.readUnrecorded(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.readLacking(ctx); err != nil {
+		return err
+	}
+
+	// This is the final choice.
+	err := r.updatePlans()
+	if refusal, isRefusal := errors.AsType[*offer.Refusal](err); isRefusal {
+		return r.participants()[refusal.Index].explainRefusal(refusal)
+	}
+	r.dropUnconcerned()
+	return err
+}
+
+// participants returns the indexes that take part in the choice, in the order that
+// [offer.Request].Index refers to. They include the bystanders: indexes that are not rolled
+// back, but for which the user has passed a package file.
+func (r *rollback) participants() []*indexRollback { return slices.Concat(r.indexes, r.bystanders) }
+
+func (r *rollback) histories() []*offer.History {
+	var histories []*offer.History
+	for _, x := range r.participants() {
+		histories = append(histories, &x.facts.History)
+	}
+	return histories
+}
+
+// updatePlans recomputes the plans from the facts that are known so far. After a refusal,
+// the plans may be empty.
+func (r *rollback) updatePlans() error {
+	plans, err := offer.Choose(r.histories(), r.requests...)
+	for i, x := range r.participants() {
+		x.plan = &offer.Plan{}
+		if plans != nil {
+			x.plan = plans[i]
+		}
+	}
+	return err
+}
+
+// dropUnconcerned removes from r.indexes an index that the rollback does not affect, so
+// that it cannot hold up another index that is affected. If no index is affected, all
+// stay. They also stay on a remote (a bucket or a Git branch), because the rollback also
+// delivers the packages of an interrupted publishing job.
+func (r *rollback) dropUnconcerned() {
+	if r.Remote != "" {
+		return
+	}
+	concerned := slices.DeleteFunc(slices.Clone(r.indexes), func(x *indexRollback) bool {
+		// The index is unaffected if the plan concerns none of its packages, and the releases
+		// in r.unlisted have no package for it.
+		return len(x.plan.Offers) == 0 && len(x.plan.Bad) == 0 && len(x.facts.attemptsAt(r.unlisted...)) == 0
+	})
+	if len(concerned) > 0 {
+		r.indexes = concerned
+	}
+}
+
+// openIndexes sets r.indexes to the indexes of the repository. It leaves out an index that
+// was never signed, and fails if none remains.
+func (r *rollback) openIndexes(ctx context.Context) error {
+	targets, err := signindex.Find(r.publisher, r.Index, r.siteDir())
+	if err != nil {
+		return err
+	}
+	for _, t := range targets {
+		if r.publishes() && !t.IsPublishedIn(r.site.Dir) {
+			return r.errNoRepository(t)
+		}
+		x, err := r.openIndex(ctx, t)
+		if err != nil {
+			return err
+		}
+		if x.facts.isSigned {
+			r.indexes = append(r.indexes, x)
+		}
+	}
+	if len(r.indexes) == 0 {
+		return failure.Usagef("%v has never been signed, so there is nothing to roll back", targets[0].Name())
+	}
+	return nil
+}
+
+// siteDir returns the directory that has the repository or the copy of the remote, or "".
+func (r *rollback) siteDir() string {
+	if !r.publishes() {
+		return ""
+	}
+	return r.site.Dir
+}
+
+func (r *rollback) openIndex(ctx context.Context, t signindex.Target) (*indexRollback, error) {
+	format, err := indexformat.Lookup(t.Index.Format)
+	if err != nil {
+		return nil, err
+	}
+	x := &indexRollback{rollback: r, index: t, format: format, copies: map[attest.Digest]repository.Package{}}
+	last, err := x.readLastSigned(ctx)
+	if err != nil {
+		return nil, err
+	}
+	x.facts = newRollbackFacts(r.conn, t, format, last)
+	return x, nil
+}
+
+// readLastSigned fetches and verifies the last signed index. It returns nil if there is
+// none.
+func (x *indexRollback) readLastSigned(ctx context.Context) (*signindex.Signed, error) {
+	last, err := signindex.LastSigned(ctx, x.publisher, x.index)
+	if err != nil || last == nil {
+		return nil, err
+	}
+	_, err = signindex.VerifySigned(ctx, x.publisher, last)
+	return last, err
+}
+
+// addRequest parses argument, which is NAME, NAME=VERSION or the path of a package file,
+// and adds it to r.requests.
+func (r *rollback) addRequest(ctx context.Context, argument string) error {
+	if format := admin.FormatOfPackage(argument); format != nil {
+		return r.addFile(ctx, argument, format)
+	}
+	name, version, _ := strings.Cut(argument, "=")
+	if attest.CheckPackageName(name) != nil {
+		return r.errNoPackage(argument)
+	}
+	r.requests = append(r.requests, offer.Request{Name: name, Version: version})
+	return nil
+}
+
+// addFile adds the package file at path to r.requests, for the index that has the given
+// format.
+func (r *rollback) addFile(ctx context.Context, path string, format *indexformat.Format) error {
+	hasFormat := func(x *indexRollback) bool { return x.format.Name == format.Name }
+	if !slices.ContainsFunc(r.participants(), hasFormat) {
+		if err := r.addBystander(ctx, path, format); err != nil {
+			return err
+		}
+	}
+	position := slices.IndexFunc(r.participants(), hasFormat)
+	x := r.participants()[position]
+	p, err := x.index.ReadPackage(path)
+	if err != nil {
+		return failure.New(failure.Usage, err)
+	}
+	x.copies[p.SHA256] = p
+	r.given = append(r.given, path)
+	r.requests = append(r.requests, offer.Request{Name: p.Name, File: new(indexrecord.FileOf(p.Entry)), Index: position})
+	return nil
+}
+
+// addBystander adds to r.bystanders the suite's index that has the given format and can
+// share the repository. path is the package file that needs this index, and is named in the
+// error if there is none.
+func (r *rollback) addBystander(ctx context.Context, path string, format *indexformat.Format) error {
+	own := r.indexes[0].index
+	for i := range own.Suite.Indexes {
+		t := signindex.Target{Suite: own.Suite, Index: &own.Suite.Indexes[i]}
+		if t.Index.Format != format.Name || !t.CanShareDirectoryWith(own) {
+			continue
+		}
+		x, err := r.openIndex(ctx, t)
+		r.bystanders = append(r.bystanders, x)
+		return err
+	}
+	return r.errNoPackage(path)
+}
+
+func (r *rollback) errNoPackage(argument string) error {
+	var formats []string
+	for _, x := range r.indexes {
+		formats = append(formats, string(x.format.Name))
+	}
+	err := failure.Usagef("%s is neither the name of a package nor a package file for %s", argument, words.Or(formats))
+	return failure.Advise(err, "name the package, as in reprosign rollback hello, and the repository with --dir or --remote")
+}
+
+// readFacts collects the history of each index. A name in one index can lead to a source
+// that the other index knows only under other names, so it repeats until no index finds a
+// new source.
+func (r *rollback) readFacts(ctx context.Context) error {
+	var sources []string
+	for _, q := range r.requests {
+		sources = appendNew(sources, q.Name)
+	}
+	for isIncomplete := true; isIncomplete; {
+		isIncomplete = false
+		for position, x := range r.participants() {
+			if containsAll(x.facts.sources, sources) {
+				continue
+			}
+			if err := x.facts.read(ctx, sources, r.filesFor(position)); err != nil {
+				return err
+			}
+			sources = appendNew(sources, x.facts.sources...)
+			isIncomplete = true
+		}
+	}
+	// For a remote repository, also read which files its clients really get.
+	for _, x := range r.indexes {
+		if err := x.readHost(ctx); err != nil {
+			return err
+		}
+	}
+	// After a restore of the server from a backup, the user must normally run publish
+	// first, so that the server records the releases that it has lost. checkNoReleaseIsLost
+	// enforces that. But publish fails while a version is listed that was requested with a
+	// stolen key. So skip the check if the rollback concerns only versions that the remote
+	// does not serve.
+	if r.namesOnlyUnservedVersions() {
+		return nil
+	}
+	return r.checkNoReleaseIsLost(ctx)
+}
+
+// filesFor returns the files that the user has passed for the participant at position.
+func (r *rollback) filesFor(position int) []offer.File {
+	var files []offer.File
+	for _, q := range r.requests {
+		if q.File != nil && q.Index == position {
+			files = append(files, *q.File)
+		}
+	}
+	return files
+}

@@ -1,0 +1,190 @@
+// Package rollback implements reprosign rollback. It withdraws a bad release, and publishes
+// the packages that the index would have offered without it. Begin with [Run].
+package rollback
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/operate/admin"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/signindex"
+)
+
+// Options holds the arguments of [Run].
+type Options struct {
+	// Packages are the command's arguments. Each is NAME, NAME=VERSION with the bad
+	// version, or the path of a package file to go back to.
+	Packages []string
+	Index    signindex.Name
+	// Dir is the repository that reprosign publish manages, and Remote the address of a bucket or a Git branch
+	// with such a repository. At most one of them is set. If both are empty, nothing is published.
+	Dir, Remote string
+
+	Reason  string   // may be empty
+	Keys    []string // the admin key files that the user passed
+	OwnKeys []string // the keys beside the configuration, which sign if Keys is empty
+}
+
+// Run withdraws a bad release, signs the admins' permission for the previous versions
+// where that is required, and publishes them through pub. A repository has one index, or
+// two if it serves both apt and rpm. RollBack makes one plan for the selected indexes, and
+// checks the whole plan before it prompts the user or signs anything. It calls report with
+// the result of each index that was signed or refused.
+//
+// RollBack goes as far as the available keys and the repository allow, and reports the
+// remaining steps. Calling it again resumes an interrupted rollback.
+func Run(ctx context.Context, c admin.Client, pub *publisher.Client, q Options, report func(*signindex.Result) error) error {
+	if q.Dir != "" && q.Remote != "" {
+		return failure.Usagef("--dir and --remote both name the repository; pass only one of them")
+	}
+	downloads, err := os.MkdirTemp("", "reprosign-rollback-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(downloads) }() // The repository has its own copies.
+	r := &rollback{Client: c, Options: q, publisher: pub, conn: pub.Conn, report: report, downloads: downloads}
+	switch {
+	case q.Remote != "":
+		// OnRemote calls run again if another job changes the remote meanwhile.
+		return publish.OnRemote(ctx, pub, q.Remote, func(site *publish.Site) error { return r.run(ctx, site) })
+	case q.Dir != "":
+		return r.run(ctx, publish.InDirectory(pub, q.Dir))
+	}
+	return r.run(ctx, nil)
+}
+
+// rollback is the state of one call of [Run]. Package offer chooses the plan;
+// this type collects the facts for that choice, checks the plan, and carries it out.
+//
+// The embedded Rollback has the user's arguments. They and the fields declared here last
+// for the whole call. The embedded rollbackAttempt is reset by each call of
+// [rollback.run].
+type rollback struct {
+	admin.Client
+	Options
+	rollbackAttempt
+
+	publisher *publisher.Client
+	conn      *bus.Conn
+	report    func(*signindex.Result) error
+	downloads string // a temporary directory
+
+	confirmed *rollbackStatements // the statements that the user has confirmed; nil until then
+	// foundNothingBad is true if the previous attempt found no bad release, for example
+	// because the index already offered the files that the user passed.
+	foundNothingBad bool
+}
+
+// rollbackAttempt is the state of one attempt. If another job changes the remote meanwhile,
+// the rollback discards this state and starts again.
+type rollbackAttempt struct {
+	site *publish.Site // nil if nothing is published
+
+	indexes []*indexRollback // the indexes that go back
+	// bystanders are the indexes that do not go back, for example because --index excludes
+	// them, but for which the user has passed a package file. They take part only in the
+	// choice of the plan, so that the other index goes back to the release of that file.
+	bystanders []*indexRollback
+
+	requests []offer.Request // the parsed arguments
+	given    []string        // the paths of the files among the arguments
+	// unlisted are the bad releases that no index has listed, as far as the server's history
+	// of the indexes shows. They need no plan, but are withdrawn so that a repeated job
+	// cannot publish them.
+	unlisted []offer.Release
+}
+
+// indexRollback is the part of a rollback that is about one index.
+type indexRollback struct {
+	*rollback
+
+	index  signindex.Target
+	format *indexformat.Format
+	copies map[attest.Digest]repository.Package // the package files on this machine
+	facts  *rollbackFacts                       // the history of the index, from which the plan is chosen
+	plan   *offer.Plan                          // set by [rollback.choose]
+}
+
+// run makes one attempt at the rollback: it chooses a plan, checks it, gets the user's
+// confirmation, signs the statements, and publishes. site is nil if nothing is to be
+// published.
+func (r *rollback) run(ctx context.Context, site *publish.Site) error {
+	r.rollbackAttempt = rollbackAttempt{site: site}
+	if err := r.choose(ctx); err != nil {
+		return err
+	}
+	if err := r.pinBadReleases(); err != nil {
+		return err
+	}
+
+	// Find the withdrawals and permissions that the admins have yet to sign.
+	statements, err := r.findMissingStatements(ctx)
+	if err != nil {
+		return err
+	}
+	r.showPlan(statements)
+	// A withdrawal is hard to undo, so the checks and uploads come before it.
+	if err := r.check(ctx); err != nil {
+		return err
+	}
+	signing, err := r.prepareSigning(statements)
+	if err != nil {
+		return err
+	}
+	if err := r.confirmOnce(ctx, statements); err != nil {
+		return err
+	}
+	// Upload the older packages that the indexes are to list again.
+	if err := r.uploadReturning(ctx); err != nil {
+		return err
+	}
+
+	defer r.warnOfOtherIndexes(ctx)
+	// This submits the withdrawals. If other admins still have to sign a permission, it
+	// returns an error that tells the user how to finish.
+	if err := signing.sign(ctx); err != nil {
+		return err
+	}
+	r.hintForges(ctx)
+	if site == nil {
+		r.hintPublishing()
+		return nil
+	}
+	return r.publish(ctx)
+}
+
+// pinBadReleases rewrites r.Packages to name the bad versions explicitly, so that later
+// attempts roll back the same releases. Another job may publish the fix before the next
+// attempt, and a bare name or file would then select that fix. For the same reason, it
+// fails if this attempt finds a bad release although the previous attempt found none.
+func (r *rollback) pinBadReleases() error {
+	hasBad := slices.ContainsFunc(r.participants(), func(x *indexRollback) bool { return len(x.plan.Releases) > 0 })
+	if hasBad && r.foundNothingBad {
+		err := errors.New("there was nothing to roll back, but another job has published a release meanwhile; nothing was withdrawn")
+		return failure.Advise(err, "if that release is bad too, run `%s`", r.command(r.arguments()...))
+	}
+	r.foundNothingBad = !hasBad
+	r.Packages = r.arguments()
+	return nil
+}
+
+// publishes reports whether the command changes a repository itself.
+func (r *rollback) publishes() bool { return r.site != nil }
+
+// repositoryName returns the remote or the directory, for messages.
+func (r *rollback) repositoryName() string {
+	if r.Remote != "" {
+		return r.site.Remote
+	}
+	return r.Dir
+}

@@ -1,0 +1,154 @@
+package signindex
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/publisher/remote"
+	"github.com/reprosign/reprosign/internal/pure/indexfile"
+	"github.com/reprosign/reprosign/internal/pure/indexformat"
+)
+
+// Signed is the last signed version of an index, as downloaded from the coordinator.
+// It is not verified, which is good enough for messages. Call [VerifySigned] before
+// you sign or write anything that is based on it.
+type Signed struct {
+	Packages []repoindex.Entry // one entry per file
+
+	name     Name
+	Request  attest.Digest
+	Content  []byte
+	evidence []byte
+	Cache    repository.Cache // parsed packages of an rpm index, reused when the next index is written
+}
+
+// LastSigned downloads the last signed version of an index. It returns nil if none was signed.
+func LastSigned(ctx context.Context, c *publisher.Client, t Target) (*Signed, error) {
+	last, err := LastStatus(ctx, c, t.Name())
+	if err != nil || last == nil {
+		return nil, err
+	}
+	return DownloadSigned(ctx, c, t, last.Request)
+}
+
+// LastStatus returns the status of the last signed version of an index, or nil if none was signed.
+func LastStatus(ctx context.Context, c *publisher.Client, n Name) (*bus.IndexStatus, error) {
+	last, err := c.Conn.LastIndex(ctx, bus.IndexName{Suite: n.Suite, Index: n.Index})
+	return last, publisher.AdviseRetry(err)
+}
+
+// DownloadSigned downloads the signed index of a request, and reads its packages.
+func DownloadSigned(ctx context.Context, c *publisher.Client, t Target, request attest.Digest) (*Signed, error) {
+	x := &Signed{name: t.Name(), Request: request}
+	err := downloadIndexFile(ctx, c, x)
+	if err == nil {
+		err = readPackages(ctx, c, x, t)
+	}
+	if err != nil && isReplaced(ctx, c, x) {
+		return nil, failure.Advise(ErrOvertaken(x.name), "run the command again")
+	}
+	if err != nil {
+		return nil, publisher.AdviseRetry(fmt.Errorf("downloading the last signed %v: %w", x.name, err))
+	}
+	return x, nil
+}
+
+// isReplaced reports whether a later index than x is known to be signed. The coordinator then deletes the files of x.
+func isReplaced(ctx context.Context, c *publisher.Client, x *Signed) bool {
+	last, err := LastStatus(ctx, c, x.name)
+	return err == nil && last != nil && last.Request != x.Request
+}
+
+// downloadIndexFile sets x.evidence and x.content. It downloads the evidence first, because
+// that has the digest and the size of the index file.
+func downloadIndexFile(ctx context.Context, c *publisher.Client, x *Signed) (err error) {
+	x.evidence, err = c.Conn.IndexEvidence(ctx, x.Request)
+	if err != nil {
+		return err
+	}
+	bundle, err := evidence.ParseIndex(x.evidence)
+	if err != nil {
+		return err
+	}
+	request, err := attest.ParseIndexRequest(bundle.Request.Payload)
+	if err != nil {
+		return err
+	}
+	file, err := c.Conn.OpenIndexFile(ctx, c.Name, x.Request, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size})
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	x.Content, err = io.ReadAll(file)
+	return err
+}
+
+// readPackages parses x.content, downloads the lists that it names, and fills in
+// x.Packages.
+func readPackages(ctx context.Context, c *publisher.Client, x *Signed, t Target) error {
+	format, err := indexformat.Lookup(t.Index.Format)
+	if err != nil {
+		return err
+	}
+	parsed, err := indexfile.Parse(format, x.Content)
+	if err != nil {
+		return err
+	}
+	seen := map[attest.Digest]bool{}
+	return x.Cache.Read(parsed, ListOpener(ctx, c, x), t.Index.MayMiss, func(e repoindex.Entry) error {
+		if !seen[e.SHA256] { // Other tools repeat an architecture-independent package in every list.
+			seen[e.SHA256] = true
+			x.Packages = append(x.Packages, e)
+		}
+		return nil
+	})
+}
+
+// ListOpener returns a function that downloads a package list of x. The bus client verifies
+// the download against the list's digest.
+func ListOpener(ctx context.Context, c *publisher.Client, x *Signed) repository.OpenList {
+	return func(f repoindex.File) (io.ReadCloser, error) {
+		list, err := c.Conn.OpenIndexFile(ctx, c.Name, x.Request, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
+		if bus.KindOf(err) == bus.KindNotFound {
+			return nil, repoindex.ErrMissing
+		}
+		return list, err
+	}
+}
+
+// VerifySigned verifies against c.Trust that the signer has signed x's file under x's name,
+// and returns the decision. It cannot verify that x is the latest signed version; for that
+// the coordinator is trusted.
+func VerifySigned(ctx context.Context, c *publisher.Client, x *Signed) (attest.IndexDecision, error) {
+	var report *evidence.IndexReport
+	_, err := c.WithProof(ctx, x.evidence, func(data []byte) (err error) {
+		_, report, err = verifyIndex(data, c.Trust, "the index file", bytes.NewReader(x.Content))
+		return err
+	})
+	if err == nil && NameOf(report.Request) != x.name {
+		err = publisher.Unverified("the evidence is about %v", NameOf(report.Request))
+	}
+	if err != nil {
+		return attest.IndexDecision{}, fmt.Errorf("verifying the last signed %v: %w", x.name, err)
+	}
+	return report.Decision, nil
+}
+
+// TwinOfMain returns the component that lists the same packages as main, or "" if there is
+// none.
+func (x *Signed) TwinOfMain() string { return repository.TwinOfMain(x.Content) }
+
+// ErrOvertaken returns the error for an index that another job has got signed in the
+// meantime. It matches [remote.ErrChanged], so [publish.OnRemote] restarts.
+func ErrOvertaken(n Name) error {
+	return failure.Mark(fmt.Errorf("another job has had %v signed", n), remote.ErrChanged)
+}
