@@ -34,73 +34,10 @@ linters:
     - usetesting
 
   settings:
-    # Which standard packages to use. The layers, and who may import which library, are in
-    # internal/test/rules/imports_test.go.
+    # Which standard packages to use. The layers, who may import which library, and what
+    # verdicts may use are in internal/test/rules.
     depguard:
       rules:
-        attest:
-          list-mode: strict
-          files: ["${config-path}/attest/**", "${config-path}/internal/pure/**", "!$test", "!**/attest/evidence/evidencetest/**"]
-          # Not $gostd, which would allow net and os by their full names.
-          allow:
-            - archive/
-            - bufio$
-            - bytes$
-            - cmp$
-            - compress/
-            - context$
-            - crypto
-            - debug/elf$
-            - embed$
-            - encoding
-            - errors$
-            - fmt$
-            - hash
-            - io$
-            - iter$
-            - maps$
-            - math
-            - net/netip$
-            - net/url$
-            - path$
-            - reflect$
-            - regexp
-            - slices$
-            - sort$
-            - strconv$
-            - strings$
-            - sync
-            - time$
-            - unicode
-            - github.com/reprosign/reprosign/attest
-            - github.com/reprosign/reprosign/internal/pure
-            - github.com/go-json-experiment/json
-            - github.com/goccy/go-yaml
-            - github.com/anchore/go-lzo
-            - github.com/klauspost/compress
-            - github.com/pierrec/lz4
-            - github.com/ulikunitz/xz
-            - golang.org/x/crypto/blake2b
-            - golang.org/x/crypto/cryptobyte
-            - golang.org/x/mod
-            - golang.org/x/text
-            - github.com/ProtonMail/go-crypto
-            - filippo.io/mldsa
-          # What is not allowed is denied; these say why.
-          deny:
-            - {pkg: net$, desc: "attest is pure: bytes in, values out"}
-            - {pkg: net/http, desc: "attest is pure: bytes in, values out"}
-            - {pkg: net/textproto, desc: "net/textproto reaches net"}
-            - {pkg: os$, desc: "attest opens nothing: the caller passes bytes or a reader"}
-            - {pkg: os/exec, desc: "attest starts nothing"}
-            - {pkg: path/filepath, desc: "attest knows names, not files: path is enough"}
-            - {pkg: database/sql, desc: "attest stores nothing"}
-            - {pkg: log, desc: "attest returns errors and logs nothing"}
-            - {pkg: crypto/tls, desc: "attest is pure: bytes in, values out"}
-            - {pkg: crypto/x509$, desc: "crypto/x509 reaches net and reads the system's roots"}
-            - {pkg: encoding/json, desc: "encoding/json accepts duplicate, unknown and wrongly cased names; use go-json-experiment/json"}
-            - {pkg: math/rand, desc: "attest is deterministic; secrets come from crypto/rand"}
-
         program:
           files: ["$all", "!$test", "!**/*test/*.go", "!${config-path}/internal/test/**"]
           deny:
@@ -144,7 +81,6 @@ linters:
       analyze-types: true
       forbid:
         - {pattern: '^time\.(Sleep)$', msg: "wait for an event, or poll with a ticker and a context"}
-        - {pattern: '^time\.(Now|Since|Until)$', msg: "in attest time is an argument"}
         - {pattern: '^os\.Exit$', msg: "return an error to main"}
         - {pattern: '^slog\.(Default|SetDefault|Debug|Info|Warn|Error)(Context)?$', msg: "use the logger that is passed down"}
         - {pattern: '^http\.(DefaultClient|DefaultServeMux|Get|Post|Handle|HandleFunc|ListenAndServe)$', msg: "own clients and muxes, with time-outs"}
@@ -206,10 +142,6 @@ linters:
   exclusions:
     warn-unused: false
     rules:
-      # Time is an argument in attest alone; elsewhere a clock may be read.
-      - {path-except: "^attest/", linters: [forbidigo], text: 'in attest time is an argument'}
-      # Tests read clocks to build keys and statements.
-      - {path: '_test\.go$', linters: [forbidigo], text: 'in attest time is an argument'}
       # TestMain and main end a process; nothing else does.
       - {path: '(^cmd/[^/]+/main\.go|_test\.go|/[a-z]+test/[a-z]+\.go)$', linters: [forbidigo], text: 'os\.Exit'}
       # The one place that skips, and counts it.

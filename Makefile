@@ -51,7 +51,7 @@ build: static ## Build all programs into bin/; reprosign-pkcs11 only if there is
 .PHONY: static
 static:
 	@.ci/setup build
-	$(GO) build -ldflags "-X github.com/reprosign/reprosign/internal/service/program/about.version=$$(.ci/version)" -o bin/ ./cmd/...
+	$(GO) build -ldflags "-X github.com/reprosign/reprosign/internal/service/about.version=$$(.ci/version)" -o bin/ ./cmd/...
 
 .PHONY: dist
 dist: ## Build packages, tarballs and a container image into dist/, for amd64 and arm64

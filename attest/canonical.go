@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest/canonical"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // ErrMalformed is wrapped by every error about bytes that are not a well-formed
@@ -41,7 +41,7 @@ func UnmarshalStrict(data []byte, limit int, v any) error {
 		return fmt.Errorf("%w: %d bytes, at most %d allowed", ErrMalformed, len(data), limit)
 	}
 	if err := json.Unmarshal(data, v, noUnknown); err != nil {
-		return clippedError(jsonerror.Plain(err))
+		return clippedError(savedtext.PlainJSONError(err))
 	}
 	again, err := MarshalCanonical(v)
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
-	"github.com/reprosign/reprosign/internal/service/indexhealth"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
+	"github.com/reprosign/reprosign/internal/repo/indexhealth"
 )
 
 // searchTimeout bounds the search in one index.
@@ -106,7 +106,7 @@ func (s *stoppedSearch) hasRevokedSignature(e repoindex.Entry) bool {
 	if len(s.certificates) == 0 {
 		return false
 	}
-	location, _ := rpmname.ParsePath(e.File) // readPackages has already rejected invalid paths
+	location, _ := pkgname.ParseRPMPath(e.File) // readPackages has already rejected invalid paths
 	return slices.Contains(s.certificates, location.Certificate)
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/release/backlog"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/status/backlog"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

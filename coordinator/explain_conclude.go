@@ -9,16 +9,16 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/diffoscope"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/format/builddiff"
+	"github.com/reprosign/reprosign/internal/release/reason"
 )
 
 // setLikelyCause draws a conclusion for the user from d, the differences between the builds
 // of a release, and from the comparisons that diffoscope has made of its files. It sets
 // d.RetryUseless and, as far as they are known, d.Cause, d.CauseCode and d.Advice.
 func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
-	var kind diffoscope.Kind
+	var kind builddiff.CauseKind
 	// Prefer a cause that diffoscope has found. c has the cause only as text, so its kind
 	// is looked up in comparisons.
 	if f, c := leadingComparison(d.Files); c.Cause != "" {
@@ -30,7 +30,7 @@ func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
 		// No comparison has a cause, but this file has one version, so it differs only in
 		// that some builds lack it.
 		f := d.Files[i]
-		d.Cause = outputname.Short(f.Name) + " was not built by " + strings.Join(reason.OperatorsOf(d.Builds).Names(f.Absent), ", ") + "."
+		d.Cause = artifactname.Short(f.Name) + " was not built by " + strings.Join(reason.OperatorsOf(d.Builds).Names(f.Absent), ", ") + "."
 	}
 	d.RetryUseless = retryUseless(d, kind)
 }
@@ -76,7 +76,7 @@ func onlyPublished(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
 // retryUseless reports whether the same request would probably end in the same way. kind is
 // the leading cause of the differences, if known. A retry uses the same source and the same
 // build environment, so it helps only against faults of machines.
-func retryUseless(d *bus.Differences, kind diffoscope.Kind) bool {
+func retryUseless(d *bus.Differences, kind builddiff.CauseKind) bool {
 	var built, failed, differ int
 	for _, b := range d.Builds {
 		switch {
@@ -100,5 +100,5 @@ func retryUseless(d *bus.Differences, kind diffoscope.Kind) bool {
 		return true
 	}
 	// An operator can change a machine's tools, but not what the source records about its build.
-	return kind == diffoscope.Date || kind == diffoscope.FileOrder || kind == diffoscope.LineOrder
+	return kind == builddiff.CauseDate || kind == builddiff.CauseFileOrder || kind == builddiff.CauseLineOrder
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // These limit how long the upload of a file is still expected.
@@ -84,7 +84,7 @@ func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pendin
 // is available.
 func (x Explained) whyNotCompared(f bus.DifferingFile, v bus.FileVersion) (reason string, soon bool) {
 	pair := []bus.FileVersion{f.Versions[0], v}
-	prefix := outputname.Short(f.Name) + " is not compared. "
+	prefix := artifactname.Short(f.Name) + " is not compared. "
 	if i := slices.IndexFunc(pair, hasBadSize); i >= 0 {
 		return prefix + fmt.Sprintf("Its version %s has %d bytes; rebuilders compare files of 1 byte to %d MiB. An operator can run diffoscope on the file in the rebuilder's spool.",
 			pair[i].Letter, pair[i].Size, bus.MaxOutput>>20), false
@@ -103,7 +103,7 @@ func (x Explained) whyNotCompared(f bus.DifferingFile, v bus.FileVersion) (reaso
 	// Nothing is listed until a rebuilder polls. The release has just ended, so one may
 	// still do that.
 	case x.Ended < requestWait:
-		return "Waiting for the rebuilders to upload " + outputname.Short(f.Name) + ".", true
+		return "Waiting for the rebuilders to upload " + artifactname.Short(f.Name) + ".", true
 	}
 	return prefix + "No rebuilder has offered its build. " + agentsUpload, false
 }
@@ -127,7 +127,7 @@ func whyNoText(prefix string, c bus.ComparisonOf) string {
 // whyPending returns the reason why the listed comparison of pair has not been made yet,
 // and whether it is expected soon.
 func (x Explained) whyPending(name string, pair []bus.FileVersion) (reason string, soon bool) {
-	prefix, waiting := outputname.Short(name)+" is not compared. ", ""
+	prefix, waiting := artifactname.Short(name)+" is not compared. ", ""
 	for _, v := range pair {
 		which := "version " + v.Letter
 		if len(v.Rebuilders) == 0 {
@@ -139,7 +139,7 @@ func (x Explained) whyPending(name string, pair []bus.FileVersion) (reason strin
 			return prefix + "It was removed to make room for newer files.", false
 		// The upload is assigned and still expected, or may be assigned soon.
 		case f.Requested && f.Idle < uploadWait, f.Problem == "" && f.Idle < requestWait:
-			waiting = "Waiting for a rebuilder to upload " + which + " of " + outputname.Short(name) + "."
+			waiting = "Waiting for a rebuilder to upload " + which + " of " + artifactname.Short(name) + "."
 		case f.Problem != "":
 			return prefix + fmt.Sprintf("Rebuilder %s could not upload %s: %s.", f.FailedBy, which, strings.TrimSuffix(words.Plain(f.Problem), ".")), false
 		default:

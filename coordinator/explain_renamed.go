@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/format/archivediff"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/format/builddiff"
 )
 
 // renameClaimed matches the publisher's claim (the names and digests of its own build) to
@@ -36,11 +36,11 @@ func renameClaimed(claimed attest.Artifacts, sets map[attest.Digest]attest.Artif
 	// a name unique in the log.
 	var shortNames []string
 	for _, name := range names {
-		shortNames = append(shortNames, outputname.Short(name))
+		shortNames = append(shortNames, artifactname.Short(name))
 	}
 	renamed := slices.Clone(claimed)
 	for _, i := range unbuilt[:min(len(unbuilt), maxPairs)] {
-		at := archivediff.Counterpart(outputname.Short(claimed[i].Name), nil, shortNames)
+		at := builddiff.Counterpart(artifactname.Short(claimed[i].Name), nil, shortNames)
 		if at >= 0 {
 			renamed[i] = attest.Artifact{Name: names[at]}
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/theft"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -30,7 +30,7 @@ func (fullStore) UnpublishedWithdrawal(context.Context) (bool, error) { return f
 // noThefts knows of no stolen key.
 type noThefts struct{ Reader }
 
-func (noThefts) StolenFiles(context.Context, uint64) ([]theft.File, error) { return nil, nil }
+func (noThefts) StolenFiles(context.Context, uint64) ([]blocked.StolenFile, error) { return nil, nil }
 
 // slowSigner answers when it is told to.
 type slowSigner struct {

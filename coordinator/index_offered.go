@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // topicOffered names the loop of [Coordinator.recordOffered]. [TopicIndex] wakes it.
@@ -34,7 +34,7 @@ func (c *Coordinator) recordOffered(ctx context.Context) error {
 		}
 	}
 	for _, x := range current {
-		signed := standing.Index{Suite: x.Suite, Name: x.Index, Decision: x.decision}
+		signed := pkgstatus.Index{Suite: x.Suite, Name: x.Index, Decision: x.decision}
 		if slices.Contains(recorded, signed) {
 			continue
 		}
@@ -53,7 +53,7 @@ func (c *Coordinator) recordOffered(ctx context.Context) error {
 
 // readOffered returns the packages of a signed index. If the index is deleted or invalid,
 // it returns no packages and no error, because a retry would not help.
-func (c *Coordinator) readOffered(ctx context.Context, x currentIndex) ([]standing.OfferedFile, error) {
+func (c *Coordinator) readOffered(ctx context.Context, x currentIndex) ([]pkgstatus.OfferedFile, error) {
 	content, err := c.readContentShared(ctx, x.rules, x.IndexDecision)
 	if errors.Is(err, ErrNotFound) || bus.KindOf(err) == bus.KindDenied {
 		// Usually a later version has just been signed, and the store has deleted these lists.
@@ -63,11 +63,11 @@ func (c *Coordinator) readOffered(ctx context.Context, x currentIndex) ([]standi
 	if err != nil {
 		return nil, err
 	}
-	files := make([]standing.OfferedFile, len(content.listed))
+	files := make([]pkgstatus.OfferedFile, len(content.listed))
 	for i, s := range content.listed {
 		// A malformed entry may have no version. It still counts as published, but the
 		// store would ignore an empty version.
-		files[i] = standing.OfferedFile{SHA256: s.SHA256, Source: s.Source, Version: cmp.Or(s.SourceVersion, "unknown"), Architecture: s.Architecture}
+		files[i] = pkgstatus.OfferedFile{SHA256: s.SHA256, Source: s.Source, Version: cmp.Or(s.SourceVersion, "unknown"), Architecture: s.Architecture}
 	}
 	return files, nil
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/internal/release/reason"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // Limits on the requests to the signer about repository indexes.

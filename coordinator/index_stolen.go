@@ -13,10 +13,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexfile"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/status/theft"
-	"github.com/reprosign/reprosign/internal/status/verdict"
+	"github.com/reprosign/reprosign/internal/release/blocked"
+	"github.com/reprosign/reprosign/internal/repo/indexfile"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/verdict"
 )
 
 // callIndexUnlessStolen sends an index request to the signer through call, unless the index
@@ -61,7 +61,7 @@ func (c *Coordinator) checkNotStolen(ctx context.Context, request *attest.Envelo
 // stolenPackages returns the packages of a requested index whose quorum needed a stolen
 // key, keyed by path. It leaves out packages that other keys have confirmed in the index's
 // suite, or in a suite whose releases the index also accepts.
-func (c *Coordinator) stolenPackages(ctx context.Context, envelope *attest.Envelope) (theft.Packages, error) {
+func (c *Coordinator) stolenPackages(ctx context.Context, envelope *attest.Envelope) (blocked.StolenPackages, error) {
 	// Wait until the newest policy is in the published log. Until then, decisions from
 	// before that policy may be unpublished too, and their files would be missed.
 	if err := c.checkSignerIsInformed(ctx); err != nil {
@@ -82,13 +82,13 @@ func (c *Coordinator) stolenPackages(ctx context.Context, envelope *attest.Envel
 	}
 	countsForIndex := func(suite string) bool { return suite == request.Suite || slices.Contains(rules.Also, suite) }
 	// causes holds the files that this index must not list, by digest.
-	causes := map[attest.Digest]theft.Cause{}
+	causes := map[attest.Digest]blocked.Theft{}
 	for _, f := range files {
 		if !slices.ContainsFunc(f.ConfirmedIn, countsForIndex) {
 			causes[f.SHA256] = f.Cause
 		}
 	}
-	stolen := theft.Packages{}
+	stolen := blocked.StolenPackages{}
 	err = readPackages(ctx, c.store, rules, request.File, func(e repoindex.Entry) error {
 		if cause, found := causes[e.SHA256]; found {
 			stolen[e.File] = cause

@@ -9,9 +9,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/backlog"
-	"github.com/reprosign/reprosign/internal/status/search"
-	"github.com/reprosign/reprosign/internal/status/theft"
+	"github.com/reprosign/reprosign/internal/release/backlog"
+	"github.com/reprosign/reprosign/internal/release/blocked"
+	"github.com/reprosign/reprosign/internal/release/search"
 )
 
 // Reader reads the public data. It uses database views that cannot return anything else.
@@ -113,7 +113,7 @@ type Reader interface {
 	// rebuilders) needed a key that is declared stolen, and that no other release in their
 	// suite has confirmed. It returns an error of kind [bus.KindNotReady] if the policy
 	// with this serial is not stored.
-	StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error)
+	StolenFiles(ctx context.Context, serial uint64) ([]blocked.StolenFile, error)
 	// Exemptions returns the exemptions of files that are in force.
 	Exemptions(ctx context.Context) ([]Exemption, error)
 	// RecentNameExemptions returns the exemptions by name that are in force, or that ended

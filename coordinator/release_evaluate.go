@@ -8,7 +8,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/diagnosis"
 )
 
 // evaluateBatch bounds the releases that one transaction judges.
@@ -86,7 +85,7 @@ func Judge(version *policy.Version, k Case, at attest.Time) Transition {
 	verdict := policy.Evaluate(k.Case, at)
 	t := Transition{
 		State: bus.StateBuilding, Reason: withoutSecrets(verdict.Progress, nil), Explanation: verdict.Explanation, Due: verdict.Next, Retry: verdict.Retry,
-		ReasonCode: verdict.ProgressCode, ExplanationCode: verdict.ExplanationCode, Diagnosis: diagnosis.Of(k.Case),
+		ReasonCode: verdict.ProgressCode, ExplanationCode: verdict.ExplanationCode, Diagnosis: Diagnose(k.Case),
 	}
 	t.ReasonCode.Detail = withoutSecrets(t.ReasonCode.Detail, nil)
 	t.ReasonCode.Download = withoutSecrets(t.ReasonCode.Download, nil)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/backlog"
+	"github.com/reprosign/reprosign/internal/release/backlog"
 )
 
 // topicQueue names the loop of [Coordinator.openQueued]. [TopicEvaluate] and [TopicEvents]

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/search"
+	"github.com/reprosign/reprosign/internal/release/search"
 )
 
 // Search implements [bus.SearchAPI]. It returns the queued requests that match text, then

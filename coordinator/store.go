@@ -10,11 +10,11 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/release/backlog"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
+	"github.com/reprosign/reprosign/internal/release/search"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/status/backlog"
-	"github.com/reprosign/reprosign/internal/status/search"
-	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // Errors of a store that its callers act on.
@@ -468,13 +468,13 @@ type Store interface {
 	// users. The dashboard counts these versions as published.
 
 	// OfferedIndexes returns the indexes that NoteOffered has recorded.
-	OfferedIndexes(ctx context.Context) ([]standing.Index, error)
+	OfferedIndexes(ctx context.Context) ([]pkgstatus.Index, error)
 	// NoteOffered replaces the recorded contents of x with files. suites are the suites
 	// whose decisions count for x. It records nothing if x is no longer the last signed
 	// version.
-	NoteOffered(ctx context.Context, x standing.Index, suites []string, files []standing.OfferedFile) error
+	NoteOffered(ctx context.Context, x pkgstatus.Index, suites []string, files []pkgstatus.OfferedFile) error
 	// ForgetOffered deletes the recorded contents of x.
-	ForgetOffered(ctx context.Context, x standing.Index) error
+	ForgetOffered(ctx context.Context, x pkgstatus.Index) error
 
 	// Undecided files.
 	//
@@ -504,13 +504,13 @@ type Store interface {
 	UnrecordedIndex(ctx context.Context, name bus.IndexName) (*attest.Envelope, error)
 	// RecordIndex adds the signed index of decision to the record, unless it or a later
 	// version is already recorded. listed is its content. The record holds an
-	// [indexrecord.Span] for each period during which the index listed a file, and starts
+	// [indexformat.Span] for each period during which the index listed a file, and starts
 	// over if it has missed a signed version. keep is the number of versions of a package
 	// that the index is configured to list. It is stored with the spans of the files that
 	// this version no longer lists.
 	//
 	// It returns [ErrTooLate] if a later version has been signed but not recorded.
-	RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error
+	RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexformat.Span, keep int) error
 	// ReleaseIndexFiles drops the signed request's references to all files except needed,
 	// so that DropFiles can delete them.
 	ReleaseIndexFiles(ctx context.Context, request attest.Digest, needed []bus.RepositoryFile) error

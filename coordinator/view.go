@@ -4,7 +4,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // View is the public information about a release. The dashboard's pages, the JSON API and
@@ -105,7 +105,7 @@ type Filter struct {
 	Result Result
 	// Published selects the packages whose published version has this rating, and lists the
 	// release behind each rating. It cannot be combined with Result.
-	Published standing.Rating
+	Published pkgstatus.Rating
 	// Since and Until limit the time of the opening. Since is inclusive, and Until is
 	// exclusive.
 	Since, Until attest.Time

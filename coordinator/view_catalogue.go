@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // catalogueBatch is the number of releases that one transaction adds to the catalog, the
@@ -132,8 +132,8 @@ func Describe(d Disclosed) ([]Package, []DifferingFile) {
 	// Make one package of each file name, with the result of its builds.
 	var packages []Package
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
-		p := Package{File: name, Name: outputname.Short(name), Version: d.Version, Architecture: d.Architecture, Result: ResultUnknown, SHA256: claimed[name]}
-		if named, ok := outputname.Package(name, d.Version); ok {
+		p := Package{File: name, Name: artifactname.Short(name), Version: d.Version, Architecture: d.Architecture, Result: ResultUnknown, SHA256: claimed[name]}
+		if named, ok := artifactname.Package(name, d.Version); ok {
 			p.Kind = named.Kind
 			p.Name = named.Name
 			p.Version = named.Version

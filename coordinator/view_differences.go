@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/diffoscope"
+	"github.com/reprosign/reprosign/internal/format/builddiff"
 )
 
 // BuildView is a rebuilder's build of a release, as its statement describes it.
@@ -32,11 +32,11 @@ type ComparisonView struct {
 	Number        int
 	Name          string // of the artifact
 	First, Second attest.Digest
-	MadeBy        string           // the rebuilder that was last assigned to make it
-	Outcome       string           // as in [bus.ComparisonResult]; empty until it is made
-	Size          int64            // of the text
-	Head          []byte           // the beginning of the text
-	Cause         diffoscope.Cause // the cause that the text shows; zero without a text
+	MadeBy        string          // the rebuilder that was last assigned to make it
+	Outcome       string          // as in [bus.ComparisonResult]; empty until it is made
+	Size          int64           // of the text
+	Head          []byte          // the beginning of the text
+	Cause         builddiff.Cause // the cause that the text shows; zero without a text
 }
 
 // BuildFileView is a file that explains the builds of a release, stored or requested.
@@ -249,7 +249,7 @@ func comparisonsOf(f bus.DifferingFile, all []ComparisonView) []bus.ComparisonOf
 		if c.Outcome != "" {
 			shown.MadeBy = c.MadeBy
 			shown.Size = c.Size
-			shown.Head = excerptHead(diffoscope.Excerpt(c.Head))
+			shown.Head = excerptHead(builddiff.Excerpt(c.Head))
 		}
 		if c.Outcome == bus.Compared {
 			shown.Cause = c.Cause.Sentence

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // PackageView is a [Package] together with the release that is most relevant for it.
@@ -23,7 +23,7 @@ type PackageView struct {
 	Counted Result
 	// Published is the reproducibility rating of the source's published version, if the
 	// release is one of those that determine this rating.
-	Published standing.Rating
+	Published pkgstatus.Rating
 }
 
 // PackageFilter selects packages. An empty field matches all packages.

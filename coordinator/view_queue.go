@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/release/backlog"
+	"github.com/reprosign/reprosign/internal/release/search"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/status/backlog"
-	"github.com/reprosign/reprosign/internal/status/search"
 )
 
 // viewOfRequest returns the newest release of request or, if it has no release, a view of

@@ -11,8 +11,8 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 )
 
 const database = "reprosign"
@@ -20,7 +20,7 @@ const database = "reprosign"
 // TestE2EPostgreSQL runs on one cluster, on which an administrator ran the scripts,
 // twice, and whose schema the owner made, who is no superuser.
 func TestE2EPostgreSQL(t *testing.T) {
-	pg := boxtest.Postgres(t)
+	pg := postgrestest.Postgres(t)
 	for range 2 {
 		for _, script := range []string{"roles.sql", "database.sql"} {
 			if _, err := pg.Query(t.Context(), "postgres", read(t, "postgresql", script)); err != nil {
@@ -42,7 +42,7 @@ func psql(ctx context.Context, dsn, sql string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-func testRights(t *testing.T, pg *box.Postgres) {
+func testRights(t *testing.T, pg *postgres.Postgres) {
 	t.Helper()
 	for _, test := range []struct {
 		login, sql string
@@ -82,7 +82,7 @@ func testRights(t *testing.T, pg *box.Postgres) {
 	}
 }
 
-func testPrograms(t *testing.T, pg *box.Postgres) {
+func testPrograms(t *testing.T, pg *postgres.Postgres) {
 	t.Helper()
 	w, err := store.OpenWriter(t.Context(), pg.DSN(database, "reprosign_coordinator_login"), nil)
 	if err != nil {
@@ -108,7 +108,7 @@ func testPrograms(t *testing.T, pg *box.Postgres) {
 
 // testSettings puts the files behind the cluster's own, and has PostgreSQL say
 // what it thinks of them.
-func testSettings(t *testing.T, pg *box.Postgres) {
+func testSettings(t *testing.T, pg *postgres.Postgres) {
 	t.Helper()
 	for _, test := range []struct{ name, setting, view, wrong string }{
 		// That TLS is off here is this server's doing.

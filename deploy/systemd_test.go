@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/config/configtest"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

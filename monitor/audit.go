@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/status/fleet"
+	"github.com/reprosign/reprosign/internal/admin/policydiff"
 )
 
 // auditor checks the entries of one log in order, from the first, and returns alarms about
@@ -166,11 +166,11 @@ func (a *auditor) twinsHint(record *translog.RecordFact) string {
 	if err != nil {
 		return ""
 	}
-	twins := fleet.Twins(&release.Policy.Policy, r)
+	twins := policydiff.Twins(&release.Policy.Policy, r)
 	if len(twins) == 0 {
 		return ""
 	}
-	return "; that operator also runs " + fleet.Describe(twins...) + ", so this happens without any fault if the source does not reproduce"
+	return "; that operator also runs " + policydiff.DescribeRebuilders(twins...) + ", so this happens without any fault if the source does not reproduce"
 }
 
 // reusesName reports whether d decides a file name that already has other content or

@@ -7,8 +7,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/status/policydiff"
+	"github.com/reprosign/reprosign/internal/admin/policydiff"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // loosenedIndexRules describes how the policy next loosens the rules for repository

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
-	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 )
 
 // errStolenBefore means that a key was declared stolen before signatures that depend on it
@@ -38,7 +38,7 @@ func (a *auditor) checkNotStopped(decided subject, certificate string) error {
 		return errors.New("the log has a revocation of the certificate")
 	}
 	if approved, known := log.ApprovedDecision(decided.Approved); known {
-		return stop.CheckApproval(log, approved)
+		return blocked.CheckApproval(log, approved)
 	}
 	if decided.Release.IsZero() {
 		return nil // the log does not record what an index lists
@@ -49,10 +49,10 @@ func (a *auditor) checkNotStopped(decided subject, certificate string) error {
 	for _, sha256 := range log.DecidedIn(decided.Release) {
 		files = append(files, attest.Agreed{Name: sha256.String(), SHA256: sha256})
 	}
-	if err := stop.CheckNotWithdrawn(log, decided.Release, files); err != nil {
+	if err := blocked.CheckNotWithdrawn(log, decided.Release, files); err != nil {
 		return err
 	}
-	return stop.CheckTag(log, decided.Release, log.Revoked)
+	return blocked.CheckTag(log, decided.Release, log.Revoked)
 }
 
 // learnStolen is called when signatures for a decision are logged. It records the policy in

@@ -17,7 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/base/retry"
-	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/format/decompress"
 )
 
 // Errors of a [Source] that callers distinguish.

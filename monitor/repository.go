@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/release/blocked"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 const (
@@ -232,7 +232,7 @@ func (w *watch) recount(entry int64, rules *policy.Index, listing, before *cover
 		// Treat every package as one that was already listed.
 		q.MayStay = listing
 	}
-	result := coverage.Judge(stop.History{Follower: logThen}, q, listing, before)
+	result := coverage.Judge(blocked.History{Follower: logThen}, q, listing, before)
 	switch {
 	case result.Counts.Packages != d.Counts.Packages:
 		return fmt.Errorf("%w: it lists %d packages, the decision at log entry %d says %d", errDiffers, result.Counts.Packages, entry, d.Counts.Packages)

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // packageVerifier verifies the signatures in rpm packages during one pass over a
@@ -90,7 +90,7 @@ func findRevoked(log *translog.Follower, rules *policy.Index, listing *coverage.
 		return ""
 	}
 	for file := range listing.Files() {
-		at, _ := rpmname.ParsePath(file) // The reader has refused other paths.
+		at, _ := pkgname.ParseRPMPath(file) // The reader has refused other paths.
 		if at.Certificate != "" && log.Revoked(at.Certificate) {
 			return file
 		}

@@ -19,9 +19,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
@@ -123,7 +123,7 @@ func (a *Agent) publishedURLs(f bus.BuildFile) ([]string, error) {
 	}
 	// A release from a Git tag can have a public claim too, but its files still await their
 	// signature.
-	if !reproduced.MeasuresPublished(j.request) {
+	if !policy.MeasuresPublished(j.request) {
 		return nil, &missingFileError{reason: "only the publisher has it, and reprosign explain FILE compares it on the publisher's machine"}
 	}
 	// The newest policy may name a mirror that was added for this purpose.

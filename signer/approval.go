@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -132,7 +132,7 @@ func (s *Signer) openApprovedCase(v ledger.View, envelope *attest.Envelope, stat
 		return nil, refusal(bus.KindDenied, "%s was withdrawn by %s %s at log entry %d; approve other content, or have the admins lift the withdrawal",
 			c.approval.Subject(), w.Role, w.By, w.Index)
 	}
-	if err := stop.CheckNoLostWithdrawal(v.Follower, c.approval.Subject(), c.approval.SHA256, ""); err != nil {
+	if err := blocked.CheckNoLostWithdrawal(v.Follower, c.approval.Subject(), c.approval.SHA256, ""); err != nil {
 		return nil, refusal(bus.KindDenied, "%w", err)
 	}
 	if err := statusOf(v).checkInForce(c.suite, c.at); err != nil {

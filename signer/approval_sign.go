@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
 )
@@ -104,7 +104,7 @@ func (s *Signer) approvedWarrant(ctx context.Context, envelope *attest.Envelope,
 // warrantForApprovedDecision makes the warrant for a logged decision.
 func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d translog.ApprovedState) (*approvedWarrant, error) {
 	w := &approvedWarrant{named: d, state: c.state}
-	w.Decision = stop.DecisionOfApproval(v.Follower, d)
+	w.Decision = blocked.DecisionOfApproval(v.Follower, d)
 	w.late = d.Late
 	w.advice = errors.New("approve it again")
 	w.suite = c.suite.Name
@@ -112,7 +112,7 @@ func (s *Signer) warrantForApprovedDecision(v ledger.View, c *approvedCase, d tr
 	w.promisedOther = errBeingSigned
 	w.checkMaySign = (*policy.Suite).MaySignApproved
 	w.checkNotStopped = func(v ledger.View) error {
-		if err := stop.CheckApproval(v.Follower, d); err != nil {
+		if err := blocked.CheckApproval(v.Follower, d); err != nil {
 			return err
 		}
 		return checkNamedDecision(v, w.named)
@@ -168,10 +168,10 @@ func (w *approvedWarrant) order() order {
 // signature contains only d.
 func checkNamedDecision(v ledger.View, d translog.ApprovedState) error {
 	const advice = "a certificate signs the same bytes on only one decision, so approve other bytes, or rotate the key for approvals"
-	if err := stop.CheckApproval(v.Follower, d); err != nil {
+	if err := blocked.CheckApproval(v.Follower, d); err != nil {
 		return refusal(bus.KindDenied, "%w; %s", err, advice)
 	}
-	if err := stop.DecisionOfApproval(v.Follower, d).CheckNotStolen(v.Chain().Newest()); err != nil {
+	if err := blocked.DecisionOfApproval(v.Follower, d).CheckNotStolen(v.Chain().Newest()); err != nil {
 		return refusal(bus.KindDenied, "%w; %s", err, advice)
 	}
 	return nil

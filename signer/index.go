@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -211,6 +211,6 @@ func (c *indexCase) evaluate(v ledger.View, requested *repository, earlier earli
 		Suite: c.suite.Name, Index: c.rules, Publisher: c.request.Publisher,
 		At: c.at, Previous: c.previous, MayStay: earlier.signed.listing, RefuseFallbacks: true,
 	}
-	result := coverage.Judge(stop.History{Follower: v.Follower}, q, requested.listing, earlier.decided.listing)
+	result := coverage.Judge(blocked.History{Follower: v.Follower}, q, requested.listing, earlier.decided.listing)
 	return c.refuseRevoked(result, requested)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // certificatesOfBothPolicies returns the certificates that decidedUnder, the policy of a

@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/status/theft"
-	"github.com/reprosign/reprosign/internal/status/verdict"
+	"github.com/reprosign/reprosign/internal/release/blocked"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/verdict"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -43,7 +43,7 @@ func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, chec
 	// The downloads can take seconds, so the packages are evaluated against a new view of
 	// the log.
 	var result coverage.Result
-	var stolen theft.Packages
+	var stolen blocked.StolenPackages
 	previous := c.newest.Statement
 	c, err = s.openIndexCase(ctx, request, nil, func(c *indexCase, v ledger.View) (err error) {
 		if c.newest.Statement != previous {

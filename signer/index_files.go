@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexfile"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexfile"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // Limits of the [listingCache]. A listing is the parsed set of packages that an index

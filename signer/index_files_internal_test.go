@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/coverage"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/pure/indexfile"
+	"github.com/reprosign/reprosign/internal/repo/indexfile"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexfile"
+	"github.com/reprosign/reprosign/internal/repo/indexfile"
 )
 
 // checkHeader checks that the requested file identifies itself as the next version of this

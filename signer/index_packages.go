@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
 )
 
 // maxConfirmed is the number of entries at which [confirmedEntries] is emptied. One request
@@ -108,7 +108,7 @@ func (c *indexCase) hasSignedArtifacts(fingerprint string) bool {
 // refusePackage turns the error of [Signer.confirmEntry] into a refusal.
 func (c *indexCase) refusePackage(e repoindex.Entry, err error) error {
 	if !errors.Is(err, repoindex.ErrMissing) {
-		return refuseIndex(fmt.Errorf("%s: %w", rpmname.Abbreviate(e.File), err))
+		return refuseIndex(fmt.Errorf("%s: %w", pkgname.AbbreviateRPMPath(e.File), err))
 	}
 	// The coordinators delete a package once it is in a signed index. If the previous index
 	// was decided recently and is not known to be signed (c.before != c.signed), another
@@ -116,7 +116,7 @@ func (c *indexCase) refusePackage(e repoindex.Entry, err error) error {
 	if c.before != c.signed && c.at < c.newest.Decision.Decided.Add(logDelay) {
 		return refusal(bus.KindNotReady, "the published log does not show yet whether the previous index %s of %s was signed", c.rules.Name, c.suite.Name)
 	}
-	return refusal(bus.KindDenied, "the entry of %s is new, but the package was not uploaded with the index; run the command again", rpmname.Abbreviate(e.File))
+	return refusal(bus.KindDenied, "the entry of %s is new, but the package was not uploaded with the index; run the command again", pkgname.AbbreviateRPMPath(e.File))
 }
 
 // refuseRevoked returns result with a refusal added for each rpm package that reprosign has
@@ -128,7 +128,7 @@ func (c *indexCase) refuseRevoked(result coverage.Result, requested *repository)
 		return result
 	}
 	for file := range requested.listing.Files() {
-		parsed, _ := rpmname.ParsePath(file) // Reading the index has refused paths that do not parse.
+		parsed, _ := pkgname.ParseRPMPath(file) // Reading the index has refused paths that do not parse.
 		if parsed.Certificate == "" || !c.isRevoked(parsed.Certificate) {
 			continue
 		}

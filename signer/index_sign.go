@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexfile"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/release/blocked"
+	"github.com/reprosign/reprosign/internal/repo/indexfile"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
 )
@@ -205,7 +205,7 @@ func (c *indexCase) validDecision(v ledger.View, d attest.IndexDecision) (logged
 		return loggedDecision{}, refusal(bus.KindDenied, "policy %d of the decision is not known", d.PolicySerial)
 	}
 	logged := loggedDecision{
-		Decision: stop.Decision{Policy: decidedUnder, Entry: c.newest.Index, Signer: d.Signer, Publisher: c.request.Publisher},
+		Decision: blocked.Decision{Policy: decidedUnder, Entry: c.newest.Index, Signer: d.Signer, Publisher: c.request.Publisher},
 		late:     c.newest.Late,
 		advice:   indexformat.ErrLaterDate,
 	}

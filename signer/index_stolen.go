@@ -11,8 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/stop"
-	"github.com/reprosign/reprosign/internal/status/theft"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -28,14 +27,14 @@ const readVotesTimeout = 20 * time.Second
 // ends.
 type agreements struct {
 	mu         sync.Mutex
-	byDecision map[attest.Digest]stop.Agreement
+	byDecision map[attest.Digest]blocked.Agreement
 }
 
-func (a *agreements) add(decision attest.Digest, agreement stop.Agreement) {
+func (a *agreements) add(decision attest.Digest, agreement blocked.Agreement) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.byDecision == nil {
-		a.byDecision = map[attest.Digest]stop.Agreement{}
+		a.byDecision = map[attest.Digest]blocked.Agreement{}
 	}
 	a.byDecision[decision] = agreement
 }
@@ -43,16 +42,16 @@ func (a *agreements) add(decision attest.Digest, agreement stop.Agreement) {
 // findStolenPackages returns the packages of the requested index whose quorum needed a
 // stolen key. For some packages that depends on votes that the signer has not downloaded
 // yet. It returns their releases in unread, keyed by the log index of the decision.
-func (s *Signer) findStolenPackages(v ledger.View, c *indexCase, requested *repository) (stolen theft.Packages, unread map[int64]translog.Release) {
+func (s *Signer) findStolenPackages(v ledger.View, c *indexCase, requested *repository) (stolen blocked.StolenPackages, unread map[int64]translog.Release) {
 	if v.InForce().Stolen == nil {
 		return nil, nil
 	}
 	s.agreements.mu.Lock()
 	defer s.agreements.mu.Unlock()
-	history := stop.History{Follower: v.Follower}
+	history := blocked.History{Follower: v.Follower}
 	// An index may also list packages that were decided in other suites.
 	suites := append([]string{c.suite.Name}, c.rules.Also...)
-	stolen = theft.Packages{}
+	stolen = blocked.StolenPackages{}
 	unread = map[int64]translog.Release{}
 	for file, sha256 := range requested.listing.Files() {
 		cause, releases := history.StolenVote(suites, path.Base(file), sha256, s.agreements.byDecision)
@@ -69,7 +68,7 @@ func (s *Signer) findStolenPackages(v ledger.View, c *indexCase, requested *repo
 // stolenPackages returns the packages whose quorum needed a stolen key. Call it after
 // [Signer.downloadSuspectVotes]. It returns a retryable refusal if the log has changed
 // since, so that further votes are needed.
-func (s *Signer) stolenPackages(v ledger.View, c *indexCase, requested *repository) (theft.Packages, error) {
+func (s *Signer) stolenPackages(v ledger.View, c *indexCase, requested *repository) (blocked.StolenPackages, error) {
 	stolen, unread := s.findStolenPackages(v, c, requested)
 	if len(unread) > 0 {
 		return nil, refusal(bus.KindNotReady, "%d releases of the index may depend on a stolen key, and the signer has not yet read their votes; retry", len(unread))
@@ -104,7 +103,7 @@ func (s *Signer) downloadSuspectVotes(ctx context.Context, c *indexCase, request
 		}
 		for i, answer := range answers {
 			r := unread[asked[i]]
-			agreement, err := stop.ReadAgreement(r, answer.Decision, answer.Votes)
+			agreement, err := blocked.ReadAgreement(r, answer.Decision, answer.Votes)
 			if err != nil {
 				return refusal(bus.KindDenied, "release %s of %s may depend on a stolen key, and the coordinator did not send its votes: %w; "+
 					"have other keys confirm it with reprosign submit --again, or remove it from the repository", r.Decision.Release.Short(), r.Source, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -115,7 +115,7 @@ func (s *Signer) viewLog(v ledger.View, opening *attest.Envelope, artifacts atte
 			break
 		}
 	}
-	if err := stop.CheckRelease(v.Follower, id, attest.AgreedOf(artifacts), s.isRevoked); err != nil {
+	if err := blocked.CheckRelease(v.Follower, id, attest.AgreedOf(artifacts), s.isRevoked); err != nil {
 		log.stopErr = refusal(bus.KindDenied, "%w", err)
 	} else if log.Reopened {
 		log.stopErr = refusal(bus.KindDenied, "release %s had expired: a later attempt at its request is in the log", id.Short())

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/spelling"
 )
 
 const (
@@ -31,7 +31,7 @@ type pending struct {
 
 	// qualified lists the reserved names that are qualified, such as
 	// hello@1.2@amd64@SHA256SUMS, so that checkSpelling can find them by their short name.
-	qualified map[spelling.Key][]string
+	qualified map[translog.SpellingKey][]string
 }
 
 type suiteName struct{ suite, name string }
@@ -87,7 +87,7 @@ func (p *pending) reserve(suite, source, version string, artifacts attest.Artifa
 			return refusal(bus.KindNotReady, "the file name %s was decided a moment ago with other content or for another source; "+
 				"once that is in the log, or in %v at the latest, this can be judged", a.Name, pendingTime)
 		}
-		if err := p.checkSpelling(suite, spelling.File{Source: source, Version: version, Name: a.Name, SHA256: a.SHA256}, at); err != nil {
+		if err := p.checkSpelling(suite, translog.NamedFile{Source: source, Version: version, Name: a.Name, SHA256: a.SHA256}, at); err != nil {
 			return err
 		}
 	}

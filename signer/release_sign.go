@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
 )
@@ -110,7 +110,7 @@ func (s *Signer) releaseWarrant(ctx context.Context, req bus.SignRequest) (*rele
 	}
 
 	w := &releaseWarrant{decision: d, digest: req.Decision.Digest()}
-	w.Decision = stop.Decision{
+	w.Decision = blocked.Decision{
 		Policy: log.Policy, Entry: log.Decision.Index, Signer: d.Signer, Publisher: log.Publisher, Coordinator: policyCase.Opening.Coordinator,
 	}
 	w.late = log.Decision.Late

@@ -4,24 +4,24 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/pure/spelling"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // checkSpelling returns a refusal if a pending decision, one that is not in the log yet,
 // has different content for file under another spelling of its name. A file has two
 // spellings: a short name such as SHA256SUMS, and a qualified name such as
-// hello@1.2@amd64@SHA256SUMS. [spelling.File.Contradicts] defines a conflict. The caller
+// hello@1.2@amd64@SHA256SUMS. [translog.NamedFile.Contradicts] defines a conflict. The caller
 // holds p.mu.
-func (p *pending) checkSpelling(suite string, file spelling.File, at attest.Time) error {
-	qualified := p.qualified[spelling.KeyOf(suite, file.Source, file.Name)]
-	for _, name := range append(slices.Clone(qualified), outputname.Short(file.Name)) {
+func (p *pending) checkSpelling(suite string, file translog.NamedFile, at attest.Time) error {
+	qualified := p.qualified[translog.SpellingKeyOf(suite, file.Source, file.Name)]
+	for _, name := range append(slices.Clone(qualified), artifactname.Short(file.Name)) {
 		reserved, taken := p.names[suiteName{suite, name}]
 		if !taken || reserved.until <= at {
 			continue
 		}
-		if file.Contradicts(spelling.File{Source: reserved.source, Version: reserved.version, Name: name, SHA256: reserved.sha256}) {
+		if file.Contradicts(translog.NamedFile{Source: reserved.source, Version: reserved.version, Name: name, SHA256: reserved.sha256}) {
 			return refusal(bus.KindNotReady, "%v was decided a moment ago with other content, under the name %s; "+
 				"once that is in the log, or in %v at the latest, this can be judged", file, name, pendingTime)
 		}
@@ -32,13 +32,13 @@ func (p *pending) checkSpelling(suite string, file spelling.File, at attest.Time
 // recordSpelling adds name to p.qualified if it is a qualified name, so that checkSpelling
 // finds it. The caller holds p.mu.
 func (p *pending) recordSpelling(suite, source, name string) {
-	if !outputname.IsQualified(name) {
+	if !artifactname.IsQualified(name) {
 		return
 	}
 	if p.qualified == nil {
-		p.qualified = map[spelling.Key][]string{}
+		p.qualified = map[translog.SpellingKey][]string{}
 	}
-	key := spelling.KeyOf(suite, source, name)
+	key := translog.SpellingKeyOf(suite, source, name)
 	if !slices.Contains(p.qualified[key], name) {
 		p.qualified[key] = append(p.qualified[key], name)
 	}

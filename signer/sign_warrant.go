@@ -6,7 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -34,7 +34,7 @@ type warrant struct {
 
 // loggedDecision describes the decision in the log on which a warrant rests.
 type loggedDecision struct {
-	stop.Decision
+	blocked.Decision
 
 	// late is true if the decision's policy had already ended when the decision entered the log.
 	late bool

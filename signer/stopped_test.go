@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
-	"github.com/reprosign/reprosign/internal/status/stop"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
@@ -82,7 +82,7 @@ func TestANameThatIsReservedLaterLosesItsCoverUnlessItIsSigned(t *testing.T) {
 			p.Suites[0].Tags = []policy.TagRule{evidencetest.TagRule(evidencetest.Source+"-0*", "bob")}
 		})
 		err := b.ledger.Ask(t.Context(), 0, nil, func(v ledger.View) error {
-			return stop.History{Follower: v.Follower}.Stopped(evidencetest.Suite, b.release.Artifacts[0].Name)
+			return blocked.History{Follower: v.Follower}.Stopped(evidencetest.Suite, b.release.Artifacts[0].Name)
 		})
 		if (err == nil) != signed {
 			t.Errorf("signed: %t; got %v", signed, err)
@@ -111,7 +111,7 @@ func TestOfTwoSignersTheStolenKeyStopsOnlyWhatItDecided(t *testing.T) {
 			p.Signers = []policy.Party{p.Signers[1-stolen]}
 		})
 		err := b.ledger.Ask(t.Context(), 0, func(ledger.View) bool { return true }, func(v ledger.View) error {
-			return stop.History{Follower: v.Follower}.Stopped(evidencetest.Suite, b.release.Artifacts[0].Name)
+			return blocked.History{Follower: v.Follower}.Stopped(evidencetest.Suite, b.release.Artifacts[0].Name)
 		})
 		if (err != nil) != stopped {
 			t.Errorf("the key of signer %d is stolen: got %v", stolen, err)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // findDecision looks for a decision that covers p: the decision names p's file name and
@@ -101,7 +101,7 @@ func (e *evaluation) hasStoppedDecision(p *listedFile) bool {
 
 // entryOf returns the name, version, architecture and source that the index gives p, with
 // the package kind of the index's format.
-func (e *evaluation) entryOf(p *listedFile) tagpackage.Package {
+func (e *evaluation) entryOf(p *listedFile) pkgname.Package {
 	entry := p.identity.split()
 	entry.Kind = e.format.PackageKind
 	return entry
@@ -147,9 +147,9 @@ func (e *evaluation) findContradiction(p *listedFile, suite string) string {
 // fitsNameFromTag reports whether file, the name of a file built from a Git tag, confirms
 // the name, version and architecture in entry. fitsUsualName tells whether file matches
 // entry in the form that distributions use, such as hello_1.2_amd64.deb.
-func fitsNameFromTag(file string, entry tagpackage.Package, fitsUsualName bool) bool {
+func fitsNameFromTag(file string, entry pkgname.Package, fitsUsualName bool) bool {
 	// A package with the same version as its source may also have one of the file names
-	// that [tagpackage.Package.FitsName] accepts, if that name includes the version.
+	// that [pkgname.Package.FitsName] accepts, if that name includes the version.
 	if entry.Version == entry.SourceVersion {
 		_, hasVersion := entry.FitsName(file)
 		return fitsUsualName || hasVersion

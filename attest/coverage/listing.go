@@ -10,8 +10,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // MaxPackages is the largest number of packages in an index. Debian has half a million in
@@ -91,13 +91,13 @@ func (k packageIdentity) architecture() string { return k.split().Architecture }
 func (k packageIdentity) version() string      { return k.split().Version }
 
 // split is the inverse of [newPackageIdentity]. The result has no Kind.
-func (k packageIdentity) split() tagpackage.Package {
+func (k packageIdentity) split() pkgname.Package {
 	var parts [5]string
 	rest := string(k)
 	for i := range parts {
 		parts[i], rest, _ = strings.Cut(rest, "\x00")
 	}
-	return tagpackage.Package{Name: parts[0], Architecture: parts[1], Version: parts[2], Source: parts[3], SourceVersion: parts[4]}
+	return pkgname.Package{Name: parts[0], Architecture: parts[1], Version: parts[2], Source: parts[3], SourceVersion: parts[4]}
 }
 
 // Special architectures in package keys.

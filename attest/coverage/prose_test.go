@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/status/verdict"
+	"github.com/reprosign/reprosign/internal/repo/verdict"
 )
 
 // A verdict has no codes, so publish and rollback depend on the words of these refusals.

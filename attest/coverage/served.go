@@ -4,7 +4,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // servedFile describes a signed rpm package as clients download it. An rpm signature is
@@ -18,7 +18,7 @@ type servedFile struct {
 }
 
 func servedFileOf(e repoindex.Entry) *servedFile {
-	at, _ := rpmname.ParsePath(e.File) // The reader has refused other paths.
+	at, _ := pkgname.ParseRPMPath(e.File) // The reader has refused other paths.
 	return &servedFile{sha256: e.Served, size: e.Size, header: at.Header}
 }
 

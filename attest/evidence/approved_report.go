@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // ApprovedReport is the result of verifying the evidence of a file or Git tag that people
@@ -44,7 +43,7 @@ func (r *ApprovedReport) Caveats() []string {
 	c := []string{"not rebuilt: only the approvers vouch for these bytes, and nothing shows from which source they were made"}
 	c = append(c, witnessCaveats(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)...)
 	if r.Insecure {
-		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
+		c = append(c, insecureCaveat(policy.LevelLacks(&r.Policy.Policy, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
 	}
 	if r.Policy.ApprovedUses(r.Decision.Certificate) > 1 {
 		c = append(c, "shared certificate: it signs what is approved for other suites too, and clients cannot tell by the key whose approvers have agreed")

@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // decided is a signer's decision about a release whose signature and inclusion in the log
@@ -151,7 +151,7 @@ func (v *verifier) filesDecidedBefore() []string {
 	var names []string
 	for _, a := range v.bundle.Artifacts.Files() {
 		if slices.ContainsFunc(v.earlier, func(d decided) bool { return d.agreedOn(a) }) {
-			names = append(names, outputname.Short(a.Name))
+			names = append(names, artifactname.Short(a.Name))
 		}
 	}
 	return names

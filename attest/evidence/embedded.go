@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/authenticode"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // ErrNotDerived reports that the rebuilders did not vote on the requested derived value of
@@ -78,9 +78,9 @@ func (r *Report) findDerived(file string, found attest.Artifact) (attest.Artifac
 		return r.set[sameAt], nil
 	case sameAt >= 0:
 		decidedFile, _ := attest.SplitDerived(r.set[sameAt].Name)
-		return attest.Artifact{}, fmt.Errorf("these bytes were decided under the name %q, not %q", outputname.Short(decidedFile), outputname.Short(file))
+		return attest.Artifact{}, fmt.Errorf("these bytes were decided under the name %q, not %q", artifactname.Short(decidedFile), artifactname.Short(file))
 	case hasValue:
-		return attest.Artifact{}, fmt.Errorf("%q is not the file that was decided under this name: its derived value %s differs", outputname.Short(file), d)
+		return attest.Artifact{}, fmt.Errorf("%q is not the file that was decided under this name: its derived value %s differs", artifactname.Short(file), d)
 	case hasFile, file == "" && !slices.ContainsFunc(r.set, ofKind):
 		// The named file was decided without this derived value, or no file is named and
 		// the release has no value of this kind.

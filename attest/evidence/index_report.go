@@ -14,9 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/level"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // IndexReport is the result of verifying an [IndexBundle]. Only a report returned by
@@ -113,7 +111,7 @@ func withCommas(n int) string {
 func (r *IndexReport) Caveats() []string {
 	c := witnessCaveats(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)
 	if r.Insecure {
-		c = append(c, insecureCaveat(level.Lacks(&r.Policy.Policy, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
+		c = append(c, insecureCaveat(policy.LevelLacks(&r.Policy.Policy, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
 	}
 	if r.signsOtherIndexes {
 		c = append(c, "shared certificate: it signs other indexes too, and clients cannot tell these indexes apart")
@@ -123,7 +121,7 @@ func (r *IndexReport) Caveats() []string {
 	}
 	n := r.Decision.Counts
 	if n.Covered > 0 && !r.Reproduced() {
-		c = append(c, "packages may be "+reproduced.BuiltOnce+": "+r.notReproduced+"; the evidence of each package tells")
+		c = append(c, "packages may be "+policy.BuiltOnce+": "+r.notReproduced+"; the evidence of each package tells")
 	}
 	for _, packages := range []struct {
 		what string

@@ -12,8 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/pure/level"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // ErrUnsigned reports that a bundle has no signature over a decided file: the release is
@@ -112,7 +111,7 @@ func (r *Report) Caveats() []string {
 	}
 	c = append(c, witnessCaveats(r.Unwitnessed, r.Witnesses, r.Policy, r.Pinned)...)
 	if r.Insecure {
-		c = append(c, insecureCaveat(level.OfSuite(&r.Policy.Policy, r.Request.Suite, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
+		c = append(c, insecureCaveat(policy.LevelOfSuite(&r.Policy.Policy, r.Request.Suite, lacksWitnesses(r.Unwitnessed, r.Policy)), r.Policy, r.Pinned))
 	}
 	c = append(c, r.builtOnceCaveats()...)
 	c = append(c, r.sharedCertificateCaveats()...)
@@ -195,19 +194,19 @@ func lacksWitnesses(unwitnessed bool, own *policy.Version) bool {
 //
 // If the caveat lists protections that only the older of own and pinned lacks, it states
 // that it describes that older policy.
-func insecureCaveat(l level.Level, own, pinned *policy.Version) string {
+func insecureCaveat(l policy.Level, own, pinned *policy.Version) string {
 	switch {
 	case own.Insecure && own.Serial < pinned.Serial:
-		return fmt.Sprintf("%s%v; this describes policy %d of the evidence, not the newer policy %d of the trust file", level.Mark, l, own.Serial, pinned.Serial)
+		return fmt.Sprintf("%s%v; this describes policy %d of the evidence, not the newer policy %d of the trust file", policy.LevelMark, l, own.Serial, pinned.Serial)
 	case own.Insecure:
-		return level.Mark + l.String()
+		return policy.LevelMark + l.String()
 	case !pinned.Insecure:
-		return fmt.Sprintf("%sthe evidence depends on an earlier policy with this mark; its own policy %d does not have it", level.Mark, own.Serial)
+		return fmt.Sprintf("%sthe evidence depends on an earlier policy with this mark; its own policy %d does not have it", policy.LevelMark, own.Serial)
 	}
 	// The pinned policy has the mark and the own policy does not, so describe what the
 	// pinned policy lacks.
-	which := fmt.Sprintf("%spolicy %d of the trust file has this mark, policy %d of the evidence does not", level.Mark, pinned.Serial, own.Serial)
-	ofPinned := level.Lacks(&pinned.Policy, false)
+	which := fmt.Sprintf("%spolicy %d of the trust file has this mark, policy %d of the evidence does not", policy.LevelMark, pinned.Serial, own.Serial)
+	ofPinned := policy.LevelLacks(&pinned.Policy, false)
 	if pinned.Serial > own.Serial {
 		return which + "; " + ofPinned.String()
 	}
@@ -233,7 +232,7 @@ func NamedByPublisher(backend string, artifacts attest.Artifacts) string {
 	case slices.ContainsFunc(artifacts, describesItself):
 		return ""
 	}
-	return fmt.Sprintf("named by the publisher: this evidence does not show that the repository has the same project name as %s", outputname.Short(artifacts[firstNonPackage].Name))
+	return fmt.Sprintf("named by the publisher: this evidence does not show that the repository has the same project name as %s", artifactname.Short(artifacts[firstNonPackage].Name))
 }
 
 // describesItself reports whether a is a kind of package that contains its own name and
@@ -258,7 +257,7 @@ func (r *Report) decidedName(name string) string {
 		return name
 	}
 	for _, a := range r.set {
-		if outputname.Short(a.Name) == name {
+		if artifactname.Short(a.Name) == name {
 			return a.Name
 		}
 	}
@@ -269,7 +268,7 @@ func (r *Report) decidedName(name string) string {
 // name, or "" to match any name. Errors wrap [ErrNotVerified].
 func (r *Report) find(a attest.Artifact) (attest.Artifact, error) {
 	a.Name = r.decidedName(a.Name)
-	short := outputname.Short(a.Name)
+	short := artifactname.Short(a.Name)
 	if decided, ok := r.set.Find(a.Name); ok && !attest.IsDerived(a.Name) && sameBytes(decided, a) {
 		return decided, nil // even if the release also has these bytes under another name
 	}
@@ -280,7 +279,7 @@ func (r *Report) find(a attest.Artifact) (attest.Artifact, error) {
 		case same && a.Name == "":
 			return decided, nil
 		case same:
-			return attest.Artifact{}, notVerified("file", fmt.Errorf("these bytes were decided under the name %q, not %q", outputname.Short(decided.Name), short))
+			return attest.Artifact{}, notVerified("file", fmt.Errorf("these bytes were decided under the name %q, not %q", artifactname.Short(decided.Name), short))
 		case a.Name == decided.Name:
 			return attest.Artifact{}, notVerified("file", fmt.Errorf(
 				"%q has %d bytes with SHA-256 %s; the decision has %d bytes with SHA-256 %s", short, a.Size, a.SHA256, decided.Size, decided.SHA256))

@@ -6,8 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // Reproduced reports whether two builds agree on the named file: the builds of two of
@@ -16,7 +15,7 @@ import (
 // not reproduced rests on a single build.
 func (r *Report) Reproduced(name string) bool {
 	_, decided := r.set.Find(name)
-	return decided && reproduced.File(len(r.Operators), r.claim, name)
+	return decided && policy.Reproduced(len(r.Operators), r.claim, name)
 }
 
 // builtOnceCaveats returns the caveat about the files that are not reproduced, if there are any.
@@ -24,7 +23,7 @@ func (r *Report) builtOnceCaveats() []string {
 	var names []string
 	for _, a := range r.set.Files() {
 		if !r.Reproduced(a.Name) {
-			names = append(names, outputname.Short(a.Name))
+			names = append(names, artifactname.Short(a.Name))
 		}
 	}
 	if names == nil {
@@ -32,9 +31,9 @@ func (r *Report) builtOnceCaveats() []string {
 	}
 	operator := strings.Join(r.Operators, ", ")
 	if r.claim == nil {
-		return []string{fmt.Sprintf("%s: only operator %s built this release, and the publisher claimed no build of its own", reproduced.BuiltOnce, operator)}
+		return []string{fmt.Sprintf("%s: only operator %s built this release, and the publisher claimed no build of its own", policy.BuiltOnce, operator)}
 	}
-	return []string{fmt.Sprintf("%s: only operator %s built %s; the publisher's claim covers only the other files", reproduced.BuiltOnce, operator, strings.Join(names, ", "))}
+	return []string{fmt.Sprintf("%s: only operator %s built %s; the publisher's claim covers only the other files", policy.BuiltOnce, operator, strings.Join(names, ", "))}
 }
 
 // Reproduced reports whether the evidence shows that two builds agree on every covered
@@ -55,7 +54,7 @@ func (v *indexVerifier) whyNotReproduced() string {
 			continue
 		}
 		for _, s := range p.Suites {
-			if slices.Contains(suites, s.Name) && !reproduced.BySuite(s.Threshold, s.ConfirmedBuilds) {
+			if slices.Contains(suites, s.Name) && !policy.ReproducedBySuite(s.Threshold, s.ConfirmedBuilds) {
 				return fmt.Sprintf("policy %d accepts a single build in suite %s", p.Serial, s.Name)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/format/decompress"
 )
 
 // unpack returns a reader that decompresses r. Like dpkg, it chooses the method by a file

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // Contradiction is the error for a file that is not what was requested.
@@ -42,7 +42,7 @@ func (d Description) Check(fileName string, request attest.Request) error {
 	}
 	// The wider rules apply to a tag that is built with version 2 of the built-in rules or
 	// a later version. Other requests for a tag get the checks below.
-	if tagpackage.Applies(request.Recipe) && (d.Kind == Deb || d.Kind == RPM || d.Kind == Pacman) {
+	if pkgname.FollowsTag(request.Recipe) && (d.Kind == Deb || d.Kind == RPM || d.Kind == Pacman) {
 		return d.checkBuiltFromTag(fileName, request)
 	}
 	normalizeName := func(s string) string { return s }

@@ -10,7 +10,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/format/decompress"
 )
 
 // Limits of what [KindOf] reads.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/deb822"
-	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/format/decompress"
 )
 
 // maxPackage limits the unpacked size of a pacman package, in bytes. It equals the limit

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // Layout and limits of an rpm file. It consists of a lead, a signature header, a main
@@ -94,7 +94,7 @@ func readRPM(r io.ReaderAt, size int64) (Description, error) {
 		d.Kind = SourceRPM
 		d.Architecture = ""
 	}
-	if name, version, ok := rpmname.SplitSource(sourceFile); ok {
+	if name, version, ok := pkgname.SplitSourceRPM(sourceFile); ok {
 		d.Source = name
 		d.SourceVersion = version
 	}

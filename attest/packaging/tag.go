@@ -2,14 +2,14 @@ package packaging
 
 import (
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // checkBuiltFromTag implements [Description.Check] for a deb, rpm or pacman package that
 // was built from a Git tag. Such a request names the architecture of the build machines,
 // which may cross-compile, so the package's architecture is not compared with it.
 func (d Description) checkBuiltFromTag(fileName string, request attest.Request) error {
-	p := tagpackage.Package(d)
+	p := pkgname.Package(d)
 	expectedName, hasExpectedName := d.expectedFileName(fileName)
 	// Besides the distribution's naming scheme, the file name may follow the looser one of
 	// tools such as nfpm, as in hello_1.2_linux_amd64.deb. That is accepted only if the

@@ -9,8 +9,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // why is the reason for an outcome. It selects the first clause of the sentence that
@@ -143,7 +142,7 @@ func (t *tally) describeDifference(set attest.Digest) string {
 	case t.onlyUnclaimed(set):
 		var files []string
 		for _, name := range t.suite.unclaimed(claim, built) {
-			files = append(files, outputname.Short(name))
+			files = append(files, artifactname.Short(name))
 		}
 		return " from the claim, which lacks " + joinNames(files)
 	case claim != nil && known && !t.fitsClaim(set):
@@ -152,7 +151,7 @@ func (t *tally) describeDifference(set attest.Digest) string {
 			if !slices.ContainsFunc(built, func(a attest.Artifact) bool { return a.Name == f.Name }) {
 				f.Name += " (not built)"
 			}
-			files = append(files, outputname.Short(f.Name))
+			files = append(files, artifactname.Short(f.Name))
 		}
 		return " from the claim in " + joinNames(files)
 	case t.candidate.IsZero():
@@ -213,7 +212,7 @@ func (t *tally) claimHeadline(v *Verdict, builders int) (string, ReasonKind) {
 	}
 	head := headClaim
 	kind := ReasonClaimDiffers
-	if reproduced.MeasuresPublished(t.c.Request) {
+	if MeasuresPublished(t.c.Request) {
 		head = headPublished
 		kind = ReasonPublishedDiffers
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // laterFormats has one function for each policy format after the first. A policy's format
@@ -92,7 +92,7 @@ func ReadHead(payload []byte) (Head, error) {
 		return h, fmt.Errorf("head of a policy: %w", malformed("%d bytes, at most %d allowed", len(payload), attest.MaxPayload))
 	}
 	if err := json.Unmarshal(payload, &h); err != nil {
-		return Head{}, fmt.Errorf("head of a policy: %w", malformed("%s", attest.CleanReason(jsonerror.Plain(err).Error())))
+		return Head{}, fmt.Errorf("head of a policy: %w", malformed("%s", attest.CleanReason(savedtext.PlainJSONError(err).Error())))
 	}
 	if h.Serial < 1 || h.Serial > maxSerial || h.Format > maxSerial {
 		return Head{}, fmt.Errorf("head of a policy: %w", malformed("serial %d, format %d: 1 to %d allowed", h.Serial, h.Format, uint64(maxSerial)))

@@ -29,7 +29,7 @@ type formatFeatures struct {
 	archive, components bool
 }
 
-// indexFormats are the formats that a policy may name. Package internal/pure/indexformat describes them.
+// indexFormats are the formats that a policy may name. Package internal/repo/indexformat describes them.
 var indexFormats = map[IndexFormat]formatFeatures{
 	IndexApt:    {validity: true, unchecked: true, relations: true, publishedAs: true, archive: true, components: true},
 	IndexPacman: {architecture: true, relations: true, publishedAs: true, archive: true},

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // TagRule requires that the matching sources are released only from Git tags that are
@@ -112,7 +112,7 @@ func (s *Suite) checkGitRequest(r *attest.Request) error {
 // last part that has no version in it.
 func (s *Suite) CheckFileName(source, file string) error {
 	// From here on, file is the last part. qualifier is "" if the name is not qualified.
-	qualifier, file := outputname.Split(file)
+	qualifier, file := artifactname.Split(file)
 	if qualifier != "" && qualifier != source {
 		return fmt.Errorf("suite %q: the file name %q is qualified for another source, %s", s.Name, file, qualifier)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/goccy/go-yaml/ast"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
-	"github.com/reprosign/reprosign/internal/pure/yamlguard"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
+	"github.com/reprosign/reprosign/internal/format/yamlguard"
 )
 
 // Bounds that keep the YAML parser's recursion shallow.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/internal/relations"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // readPackages calls visit for the entries of the uncompressed Packages file r, whose name
@@ -120,7 +120,7 @@ func (e *Entry) markDebianIrregularities() {
 // markAmbiguousName marks the entry as irregular if its name or source has an underscore,
 // and its file name could therefore be mistaken for that of another package.
 func (e *Entry) markAmbiguousName() {
-	p := tagpackage.Package{
+	p := pkgname.Package{
 		Kind: "deb", Name: e.Name, Version: e.Version, Architecture: e.Architecture, Source: e.Source, SourceVersion: e.SourceVersion,
 	}
 	if p.HasUnderscore() {

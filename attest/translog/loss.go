@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/pure/spelling"
 )
 
 // KindLoss is the kind of entries that report file names and withdrawals as lost; see
@@ -34,7 +33,7 @@ type losses struct {
 
 	// These maps hold the items, whether or not they are logged or lifted.
 	names      map[lostKey][]attest.LostName
-	bySpelling map[spelling.Key][]attest.LostName  // file names with a known version; see [Follower.CheckSpelling]
+	bySpelling map[SpellingKey][]attest.LostName   // file names with a known version; see [Follower.CheckSpelling]
 	byFile     map[attest.Digest][]*lostWithdrawal // by the SHA-256 of each file that they list
 	byRequest  map[attest.Digest][]*lostWithdrawal
 }
@@ -58,7 +57,7 @@ func newLosses() losses {
 		statements: map[attest.Digest]bool{},
 		lifted:     map[attest.Digest]bool{},
 		names:      map[lostKey][]attest.LostName{},
-		bySpelling: map[spelling.Key][]attest.LostName{},
+		bySpelling: map[SpellingKey][]attest.LostName{},
 		byFile:     map[attest.Digest][]*lostWithdrawal{},
 		byRequest:  map[attest.Digest][]*lostWithdrawal{},
 	}
@@ -116,7 +115,7 @@ func (x *losses) add(at int64, lost attest.Lost) {
 		}
 		x.names[key] = append(x.names[key], n)
 		if n.Version != "" && !n.Tag {
-			spellingKey := spelling.KeyOf(n.Suite, n.Source, n.Name)
+			spellingKey := SpellingKeyOf(n.Suite, n.Source, n.Name)
 			x.bySpelling[spellingKey] = append(x.bySpelling[spellingKey], n)
 		}
 	}
@@ -198,9 +197,9 @@ func (f *Follower) LostNames(n attest.LostName) []attest.LostName {
 // checkLostSpelling returns an error if a lost item that is not lifted binds another
 // spelling of file's name to different content; see [Follower.CheckSpelling]. It skips lost
 // items whose version is not known.
-func (f *Follower) checkLostSpelling(suite string, file spelling.File) error {
-	for _, n := range f.state.losses.bySpelling[spelling.KeyOf(suite, file.Source, file.Name)] {
-		lost := spelling.File{Source: n.Source, Version: n.Version, Name: n.Name, SHA256: n.SHA256}
+func (f *Follower) checkLostSpelling(suite string, file NamedFile) error {
+	for _, n := range f.state.losses.bySpelling[SpellingKeyOf(suite, file.Source, file.Name)] {
+		lost := NamedFile{Source: n.Source, Version: n.Version, Name: n.Name, SHA256: n.SHA256}
 		if n.Name != file.Name && file.Contradicts(lost) && !f.Lifted(n.ID()) {
 			return fmt.Errorf("%v %w, under the name %s (signed before a restore); publish it under another name or version, "+
 				"or, if that is false, have the admins lift the ID in the signer's log: reprosign withdraw lift %v", file, ErrNameContent, n.Name, n.ID())

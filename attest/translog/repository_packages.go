@@ -6,8 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // Package is a file that the log has a decision to sign (a decided file), and that a
@@ -125,13 +124,13 @@ func (x *followerState) describePackage(r *releaseState, fileName string) (packa
 		return p, false
 	}
 	if p.Kind == packaging.RPM {
-		p.Name = rpmname.Listed(p.Name, p.Architecture)
+		p.Name = pkgname.ListedRPMName(p.Name, p.Architecture)
 	}
 	if fromTag {
 		p.Architecture = ""
 	}
 	if fromTag && (!hasUsualForm || !conventionalVersion.MatchString(p.Version)) {
-		p.Version = tagpackage.FromTag(p.Kind, sourceVersion)
+		p.Version = pkgname.VersionFromTag(p.Kind, sourceVersion)
 		p.Name = nameOfTagPackage(fileName, p.Kind, x.interned[r.source], sourceVersion)
 	}
 	// The file name of a Debian package leaves out the epoch, so the package gets its release's epoch.
@@ -146,10 +145,10 @@ func (x *followerState) describePackage(r *releaseState, fileName string) (packa
 // whose name has an unusual form. tagged is the tag's version. It falls back to source.
 func nameOfTagPackage(fileName, kind, source, tagged string) string {
 	// An index can list a deb with _ in its name only under this name.
-	if name := tagpackage.NameBeforeVersion(fileName); kind == packaging.Deb && strings.Contains(name, "_") {
+	if name := pkgname.NameBeforeVersion(fileName); kind == packaging.Deb && strings.Contains(name, "_") {
 		return name
 	}
-	if guessed, ok := tagpackage.Guess(fileName, kind, tagged); ok {
+	if guessed, ok := pkgname.Guess(fileName, kind, tagged); ok {
 		return guessed.Name
 	}
 	return source

@@ -5,8 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/pure/spelling"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // spellings supplements followerState.names for finding the other spellings of a file name.
@@ -14,8 +13,8 @@ import (
 // qualified with its source, version and architecture, such as hello@1.2@amd64@SHA256SUMS.
 // A name is called decided if a logged decision to sign contains it.
 type spellings struct {
-	// qualified has the decided names for which [outputname.IsQualified] is true.
-	qualified map[spelling.Key][]string
+	// qualified has the decided names for which [artifactname.IsQualified] is true.
+	qualified map[SpellingKey][]string
 	// repeated lists all releases of each name that was decided more than once. They can
 	// belong to different versions, if the file did not change.
 	repeated map[suiteName][]uint32
@@ -24,7 +23,7 @@ type spellings struct {
 type suiteName struct{ suite, name string }
 
 func newSpellings() spellings {
-	return spellings{qualified: map[spelling.Key][]string{}, repeated: map[suiteName][]uint32{}}
+	return spellings{qualified: map[SpellingKey][]string{}, repeated: map[suiteName][]uint32{}}
 }
 
 // CheckSpelling returns an error that wraps [ErrNameContent] if the file called name in
@@ -49,8 +48,8 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 	file := x.fileOf(r, name, sha256)
 	// The spellings to compare are the source's qualified names with the same short name,
 	// and the short name itself. Contradicts ignores other versions and architectures.
-	qualified := x.spellings.qualified[spelling.KeyOf(suite, file.Source, name)]
-	for _, otherName := range append(slices.Clone(qualified), outputname.Short(name)) {
+	qualified := x.spellings.qualified[SpellingKeyOf(suite, file.Source, name)]
+	for _, otherName := range append(slices.Clone(qualified), artifactname.Short(name)) {
 		owner, taken := x.names[suite][otherName]
 		if !taken {
 			continue
@@ -68,7 +67,7 @@ func (f *Follower) CheckSpelling(release attest.Digest, name string, sha256 atte
 // maySignDespite reports whether file may be signed although the release rival has decided
 // different content for it. It may if it is already signed, or if it was decided first and
 // rival is not signed.
-func (x *followerState) maySignDespite(suite string, file spelling.File, rival *releaseState) bool {
+func (x *followerState) maySignDespite(suite string, file NamedFile, rival *releaseState) bool {
 	return slices.ContainsFunc(x.releasesWithName(suite, file.Name), func(r *releaseState) bool {
 		if !file.IsOfSameVersion(x.fileOf(r, file.Name, file.SHA256)) {
 			return false
@@ -80,8 +79,8 @@ func (x *followerState) maySignDespite(suite string, file spelling.File, rival *
 	})
 }
 
-func (x *followerState) fileOf(r *releaseState, name string, sha256 attest.Digest) spelling.File {
-	return spelling.File{Source: x.interned[r.source], Version: x.interned[r.sourceVersion], Name: name, SHA256: sha256}
+func (x *followerState) fileOf(r *releaseState, name string, sha256 attest.Digest) NamedFile {
+	return NamedFile{Source: x.interned[r.source], Version: x.interned[r.sourceVersion], Name: name, SHA256: sha256}
 }
 
 // releasesWithName returns the releases of suite whose decisions contain a file called
@@ -110,8 +109,8 @@ func (x *followerState) learnSpelling(release uint32, name string) {
 		x.spellings.repeated[key] = append(holders, release)
 		return
 	}
-	if outputname.IsQualified(name) {
-		key := spelling.KeyOf(suite, x.interned[r.source], name)
+	if artifactname.IsQualified(name) {
+		key := SpellingKeyOf(suite, x.interned[r.source], name)
 		x.spellings.qualified[key] = append(x.spellings.qualified[key], name)
 	}
 }

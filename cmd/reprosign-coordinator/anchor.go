@@ -10,15 +10,15 @@ import (
 	"github.com/reprosign/reprosign/coordinator/anchor"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // openAnchor returns the loop that anchors decisions: it records them in a second, external
 // transparency log, such as Sigstore's Rekor. If no such log is configured, the loop
 // returns immediately.
-func openAnchor(s settings.Anchor, w *store.Writer, p *program.Program) (func(context.Context) error, error) {
+func openAnchor(s settings.Anchor, w *store.Writer, p *daemon.Program) (func(context.Context) error, error) {
 	if s.Root != "" {
 		return openTrustedRoot(s, w, p)
 	}
@@ -46,7 +46,7 @@ func openAnchor(s settings.Anchor, w *store.Writer, p *program.Program) (func(co
 
 // openTrustedRoot is like openAnchor, but takes the external log from the Sigstore trusted
 // root in s.Root. The file is reread, so the log may change while the coordinator runs.
-func openTrustedRoot(s settings.Anchor, w *store.Writer, p *program.Program) (func(context.Context) error, error) {
+func openTrustedRoot(s settings.Anchor, w *store.Writer, p *daemon.Program) (func(context.Context) error, error) {
 	if s.URL != "" || s.Key != "" || s.Origin != "" || s.Tiles != "" {
 		return nil, errors.New("configuration of [anchor]: trusted_root names logs with their keys; leave out url, key, origin and tiles")
 	}

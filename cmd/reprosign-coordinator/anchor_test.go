@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -45,7 +45,7 @@ func TestAnchorSettingsAreCheckedAtTheStart(t *testing.T) {
 		{settings.Anchor{URL: "https://rekor.example.org", Key: key, Tiles: "somewhere"}, "https://host/path"},
 		{settings.Anchor{URL: "https://rekor.example.org", Key: key, Origin: "Rekor/1"}, "origin"},
 	} {
-		p, err := program.New(settings.DefaultLog, "")
+		p, err := daemon.New(settings.DefaultLog, "")
 		if err != nil {
 			t.Fatal(err)
 		}

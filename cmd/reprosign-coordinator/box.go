@@ -10,13 +10,13 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/natsserver"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
@@ -29,8 +29,8 @@ const databaseName = "reprosign"
 type localServices struct {
 	dsn        string
 	natsURL    string
-	postgres   *box.Postgres
-	nats       *natsbox.Server
+	postgres   *postgres.Postgres
+	nats       *natsserver.Server
 	options    bus.ServerOptions // options of the private NATS server
 	log        *slog.Logger      // logger of the private NATS server
 	configured policy.Policy     // policy whose parties the private NATS server admits
@@ -104,9 +104,9 @@ func (l *localServices) startPostgres(ctx context.Context, s settings.Coordinato
 	if err != nil {
 		return err
 	}
-	l.postgres, err = box.StartPostgres(ctx, box.PostgresOptions{
+	l.postgres, err = postgres.StartPostgres(ctx, postgres.PostgresOptions{
 		Dir: filepath.Join(s.State, "postgresql"), Durable: true, Logger: log,
-		Reader: box.Reader{Dir: s.Database.ReaderSocket, Database: databaseName, Login: dashboardLogin},
+		Reader: postgres.Reader{Dir: s.Database.ReaderSocket, Database: databaseName, Login: dashboardLogin},
 	})
 	if err != nil {
 		return failure.Advise(err, "the private database does not start; reprosign doctor on this machine says what to do")
@@ -138,7 +138,7 @@ func (l *localServices) openBus(ctx context.Context, s settings.Coordinator, p *
 	if err != nil {
 		return err
 	}
-	l.nats, err = natsbox.Start(ctx, text, natsbox.Options{Dir: l.options.StoreDir, Logger: log})
+	l.nats, err = natsserver.Start(ctx, text, natsserver.Options{Dir: l.options.StoreDir, Logger: log})
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (l *localServices) reconfigureBus(ctx context.Context, p *policy.Version) e
 	// The stopped server admits nobody. If the start below fails, the next call must not
 	// return early.
 	l.configured = policy.Policy{}
-	nats, err := natsbox.Start(ctx, text, natsbox.Options{Dir: l.options.StoreDir, Listen: address.Host, Logger: l.log})
+	nats, err := natsserver.Start(ctx, text, natsserver.Options{Dir: l.options.StoreDir, Listen: address.Host, Logger: l.log})
 	if err != nil {
 		return err
 	}

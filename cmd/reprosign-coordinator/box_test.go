@@ -8,11 +8,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
-	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -25,13 +25,13 @@ func newSingle(t *testing.T, change func(*settings.Coordinator)) (*localServices
 	}
 	s := defaults()
 	s.State = t.TempDir()
-	s.NATS.Listen, s.NATS.Seed = boxtest.Address(t), filepath.Join(s.State, "seed")
+	s.NATS.Listen, s.NATS.Seed = postgrestest.Address(t), filepath.Join(s.State, "seed")
 	if err := os.WriteFile(s.NATS.Seed, seed, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	change(&s)
 	w := evidencetest.New(t, evidencetest.Options{Change: func(p *policy.Policy) { p.Coordinators[0].NATS = public }})
-	p, err := program.New(settings.Log{Format: "text", Level: "error"}, "")
+	p, err := daemon.New(settings.Log{Format: "text", Level: "error"}, "")
 	if err != nil {
 		t.Fatal(err)
 	}

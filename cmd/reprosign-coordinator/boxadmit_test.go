@@ -7,8 +7,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -24,7 +24,7 @@ func TestTheBusIsRestartedOnlyForOtherParties(t *testing.T) {
 	first := evidencetest.New(t, evidencetest.Options{}).Policy
 	first.Coordinators[0].NATS, first.Signers[0].NATS, first.Publishers[0].NATS, first.Rebuilders = nkey(), nkey(), nkey(), nil
 	s := settings.Coordinator{State: t.TempDir()}
-	s.NATS.Listen = boxtest.Address(t)
+	s.NATS.Listen = postgrestest.Address(t)
 	b, log := &localServices{}, slog.New(slog.DiscardHandler)
 	if err := b.openBus(t.Context(), s, &policy.Version{Policy: first}, log); err != nil {
 		t.Fatal(err)

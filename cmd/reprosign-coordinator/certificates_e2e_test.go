@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -27,7 +27,7 @@ func (l *loggedRevocations) LogRevocation(_ context.Context, r bus.Revocation) *
 func TestE2EARevocationThatAnEarlierVersionStoredIsLogged(t *testing.T) {
 	t.Parallel()
 	w := evidencetest.New(t, evidencetest.Options{})
-	dsn := boxtest.Database(t, func(dsn string) error { return store.Migrate(context.Background(), dsn) })
+	dsn := postgrestest.Database(t, func(dsn string) error { return store.Migrate(context.Background(), dsn) })
 	writer := testkit.Must(store.OpenWriter(t.Context(), dsn, nil))
 	defer writer.Close()
 	reader := testkit.Must(store.OpenReader(t.Context(), dsn))

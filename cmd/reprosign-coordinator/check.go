@@ -8,15 +8,15 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // checkRequired returns an error if settings that the coordinator needs are missing.
 func checkRequired(s settings.Coordinator) error {
-	required := []program.Required{
+	required := []daemon.Required{
 		{Setting: "name", Value: s.Name, What: "the coordinator's opening key in the policy"},
 		{Setting: "policy", Value: s.Policy, What: "the file with the pinned, signed policy"},
 		{Setting: "opening_key", Value: s.OpeningKey, What: "the file with the opening key"},
@@ -25,14 +25,14 @@ func checkRequired(s settings.Coordinator) error {
 		{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
 	}
 	if s.Database.DSN == "" || s.NATS.URL == "" {
-		required = append(required, program.Required{Setting: "state", Value: s.State, What: "the directory for a private database and bus; without it, set database.dsn and nats.url"})
+		required = append(required, daemon.Required{Setting: "state", Value: s.State, What: "the directory for a private database and bus; without it, set database.dsn and nats.url"})
 	}
-	return program.CheckRequired(required...)
+	return daemon.CheckRequired(required...)
 }
 
 // check implements the check command, which reports to c whether a coordinator could start
 // with the settings s.
-func check(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
+func check(ctx context.Context, c *daemon.Checkup, s settings.Coordinator) {
 	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
 	}
@@ -59,7 +59,7 @@ func check(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
 
 // checkWitnesses reports each witness of the policy to c, with an error if neither the
 // settings nor the policy has its URL.
-func checkWitnesses(c *program.Checkup, s settings.Coordinator, version *policy.Version) {
+func checkWitnesses(c *daemon.Checkup, s settings.Coordinator, version *policy.Version) {
 	for _, k := range version.Witnesses.Keys {
 		url := k.URL
 		if i := slices.IndexFunc(s.Witnesses, func(at settings.WitnessAddress) bool { return at.Name == k.Key.Name() }); i >= 0 {
@@ -75,10 +75,10 @@ func checkWitnesses(c *program.Checkup, s settings.Coordinator, version *policy.
 
 // checkDatabase checks the database, and also the settings for anchoring and webhooks,
 // which depend on it.
-func checkDatabase(ctx context.Context, c *program.Checkup, s settings.Coordinator) {
-	// openAnchor and openWebhooks require a [program.Program], but nothing is run or
+func checkDatabase(ctx context.Context, c *daemon.Checkup, s settings.Coordinator) {
+	// openAnchor and openWebhooks require a [daemon.Program], but nothing is run or
 	// served.
-	p, err := program.New(settings.Log{Format: "text", Level: "error"}, "")
+	p, err := daemon.New(settings.Log{Format: "text", Level: "error"}, "")
 	if err != nil {
 		c.Report("log", "", err)
 		return
@@ -86,9 +86,9 @@ func checkDatabase(ctx context.Context, c *program.Checkup, s settings.Coordinat
 	// w stays nil for a private database, which is not started for a check.
 	var w *store.Writer
 	if s.Database.DSN == "" {
-		c.Report("database", "private, will be started with the coordinator", box.CheckPrograms(ctx))
+		c.Report("database", "private, will be started with the coordinator", postgres.CheckPrograms(ctx))
 	} else {
-		checkCtx, cancel := context.WithTimeout(ctx, program.CheckTime)
+		checkCtx, cancel := context.WithTimeout(ctx, daemon.CheckTime)
 		defer cancel()
 		w, err = store.OpenWriter(checkCtx, s.Database.DSN, p.Log)
 		if err == nil {

@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 )
 
@@ -31,7 +31,7 @@ func TestE2ECheckJudgesSettingsKeysAndConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dsn := boxtest.Database(t, nil)
+	dsn := postgrestest.Database(t, nil)
 	trust, err := w.Envelope.Encode()
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ package main
 import (
 	"os"
 
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
-func main() { os.Exit(program.Main(newCommand(os.Environ()))) }
+func main() { os.Exit(daemon.Main(newCommand(os.Environ()))) }

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/retry"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -41,13 +41,13 @@ FILE holds the owner's connection string and is a secret: mode 0600, or credenti
 		SilenceErrors: true,
 	}
 	cmd.Flags().StringVar(&file, "owner", "", "file with the connection string of the schema's owner")
-	program.Require(cmd, "owner")
+	daemon.Require(cmd, "owner")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		ownerDSN, err := config.ReadSecretFile(file)
 		if err != nil {
 			return err
 		}
-		p, err := program.New(settings.DefaultLog, "")
+		p, err := daemon.New(settings.DefaultLog, "")
 		if err != nil {
 			return err
 		}

@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 )
 
-func TestMain(m *testing.M) { boxtest.Main(m) }
+func TestMain(m *testing.M) { postgrestest.Main(m) }
 
 // signal is a log that tells when something was written to it, and what at
 // first: how far a migration is may be said at any time, and nobody waits for it.
@@ -30,7 +30,7 @@ func (s signal) Write(line []byte) (int, error) {
 }
 
 func TestCoordinatorGoesOnWhenTheOwnerHasMigrated(t *testing.T) {
-	dsn := boxtest.Database(t, nil)
+	dsn := postgrestest.Database(t, nil)
 	w, err := store.OpenWriter(t.Context(), dsn, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -64,7 +64,7 @@ func recallPoliciesForCheck(ctx context.Context, s settings.Coordinator, trust *
 		}
 		return coordinator.RecallPolicies(trust, envelopes(saved))
 	}
-	ctx, cancel := context.WithTimeout(ctx, program.CheckTime)
+	ctx, cancel := context.WithTimeout(ctx, daemon.CheckTime)
 	defer cancel()
 	w, err := store.OpenWriter(ctx, s.Database.DSN, slog.New(slog.DiscardHandler))
 	if err != nil {

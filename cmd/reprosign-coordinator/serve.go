@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/service/accepted"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -32,8 +32,8 @@ func defaults() settings.Coordinator {
 }
 
 func newCommand(environ []string) *cobra.Command {
-	cmd := program.Command(environ, "reprosign-coordinator", "Open releases, count votes and maintain the evidence log", defaults(), serve)
-	cmd.AddCommand(program.CheckCommand(environ, "Check whether a coordinator could start with this configuration", defaults(), check))
+	cmd := daemon.Command(environ, "reprosign-coordinator", "Open releases, count votes and maintain the evidence log", defaults(), serve)
+	cmd.AddCommand(daemon.CheckCommand(environ, "Check whether a coordinator could start with this configuration", defaults(), check))
 	cmd.AddCommand(migrateCommand())
 	return cmd
 }
@@ -44,7 +44,7 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 	if err := checkRequired(s); err != nil {
 		return err
 	}
-	p, err := program.New(s.Log, s.Listen)
+	p, err := daemon.New(s.Log, s.Listen)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func serve(ctx context.Context, s settings.Coordinator) error {
 
 // runCoordinator connects the coordinator to the store, the bus and the log, calls ready,
 // and runs all its loops until one fails or ctx is done.
-func runCoordinator(ctx context.Context, p *program.Program, s settings.Coordinator, trust *policy.Chain, services *localServices, w *store.Writer, conn *bus.Conn, ready func()) error {
+func runCoordinator(ctx context.Context, p *daemon.Program, s settings.Coordinator, trust *policy.Chain, services *localServices, w *store.Writer, conn *bus.Conn, ready func()) error {
 	openingKey, err := config.LoadKey(s.OpeningKey, s.Name)
 	if err != nil {
 		return err

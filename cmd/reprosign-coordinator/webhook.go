@@ -7,13 +7,13 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/coordinator/webhook"
 	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // openWebhooks returns the loop that delivers events to the configured webhooks. If there
 // are none, the loop returns immediately.
-func openWebhooks(s settings.Coordinator, w *store.Writer, p *program.Program) (func(context.Context) error, error) {
+func openWebhooks(s settings.Coordinator, w *store.Writer, p *daemon.Program) (func(context.Context) error, error) {
 	c := webhook.Config{Store: w, Public: s.PublicURL, Log: p.Log}
 	for _, hook := range s.Webhooks {
 		if hook.URL == "" {

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -40,7 +40,7 @@ func TestWebhookSettingsAreCheckedAtTheStart(t *testing.T) {
 		{[]settings.Webhook{{URL: "http://repo.example.org", Key: good.Key}}, "https://"},
 		{[]settings.Webhook{{URL: good.URL, Key: keyFile(attest.ECDSAP256)}}, "Ed25519"},
 	} {
-		p, err := program.New(settings.DefaultLog, "")
+		p, err := daemon.New(settings.DefaultLog, "")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,16 +9,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 )
 
 func TestE2EPagesGoOnFromTheNextServerWhenOneHangs(t *testing.T) {
-	dsn, servers := boxtest.Proxies(t, boxtest.Database(t, migrate), 2)
+	dsn, servers := postgrestest.Proxies(t, postgrestest.Database(t, migrate), 2)
 	file := filepath.Join(t.TempDir(), "dashboard.dsn")
 	if err := os.WriteFile(file, []byte(dsn+" target_session_attrs=read-write\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	public, metrics := boxtest.Address(t), boxtest.Address(t)
+	public, metrics := postgrestest.Address(t), postgrestest.Address(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	cmd := newCommand(nil)

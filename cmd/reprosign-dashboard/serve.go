@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/observe"
-	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -40,30 +40,30 @@ func newCommand(environ []string) *cobra.Command {
 	serve := func(ctx context.Context, s settings.Dashboard) error {
 		return run(ctx, s, cmd.Flag("config").Value.String())
 	}
-	cmd = program.Command(environ, "reprosign-dashboard", "Show releases, votes and evidence, and serve the log", defaults(), serve)
-	cmd.AddCommand(program.CheckCommand(environ, "Check whether a dashboard could start with this configuration", defaults(), check))
+	cmd = daemon.Command(environ, "reprosign-dashboard", "Show releases, votes and evidence, and serve the log", defaults(), serve)
+	cmd.AddCommand(daemon.CheckCommand(environ, "Check whether a dashboard could start with this configuration", defaults(), check))
 	return cmd
 }
 
 // checkRequired returns a usage error if the dashboard cannot start with the settings s.
 func checkRequired(s settings.Dashboard) error {
 	if (s.Database.DSN == "") == (s.Database.DSNFile == "") {
-		return &program.UsageError{Err: errors.New("the configuration names no database, or two; set either database.dsn or database.dsn_file")}
+		return &daemon.UsageError{Err: errors.New("the configuration names no database, or two; set either database.dsn or database.dsn_file")}
 	}
 	if err := s.CheckInstallPage(); err != nil {
-		return &program.UsageError{Err: err}
+		return &daemon.UsageError{Err: err}
 	}
 	if err := s.Owner.Check(); err != nil {
-		return &program.UsageError{Err: err}
+		return &daemon.UsageError{Err: err}
 	}
 	return nil
 }
 
-func check(ctx context.Context, c *program.Checkup, s settings.Dashboard) {
+func check(ctx context.Context, c *daemon.Checkup, s settings.Dashboard) {
 	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
 	}
-	within, cancel := context.WithTimeout(ctx, program.CheckTime)
+	within, cancel := context.WithTimeout(ctx, daemon.CheckTime)
 	defer cancel()
 	reader, err := tryReader(within, s)
 	if err == nil {
@@ -76,7 +76,7 @@ func check(ctx context.Context, c *program.Checkup, s settings.Dashboard) {
 // is the path of the settings, or "". If the setting install_page is empty, the link to
 // that page is read from a file beside configFile.
 func run(ctx context.Context, s settings.Dashboard, configFile string) error {
-	p, err := program.New(s.Log, s.Metrics)
+	p, err := daemon.New(s.Log, s.Metrics)
 	if err != nil {
 		return err
 	}

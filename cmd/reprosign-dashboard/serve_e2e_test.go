@@ -10,12 +10,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 )
 
 func TestE2EDashboardWaitsForItsDatabaseAndStopsWhenAsked(t *testing.T) {
 	dir := t.TempDir()
-	public, metrics := boxtest.Address(t), boxtest.Address(t)
+	public, metrics := postgrestest.Address(t), postgrestest.Address(t)
 	file := filepath.Join(dir, "dashboard.toml")
 	dsnFile := filepath.Join(dir, "dashboard.dsn")
 	text := fmt.Sprintf("listen = %q\nmetrics = %q\n[database]\ndsn_file = %q\n[log]\nlevel = \"error\"\n", public, metrics, dsnFile)
@@ -32,7 +32,7 @@ func TestE2EDashboardWaitsForItsDatabaseAndStopsWhenAsked(t *testing.T) {
 	if body := get(t, "http://"+metrics+"/readyz?verbose", 503); !strings.Contains(body, "database: not open") {
 		t.Errorf("before its database: %q", body)
 	}
-	dsn := boxtest.Database(t, migrate)
+	dsn := postgrestest.Database(t, migrate)
 	if err := os.WriteFile(dsnFile, []byte(dsn+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

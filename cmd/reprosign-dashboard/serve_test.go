@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
-func TestMain(m *testing.M) { boxtest.Main(m) }
+func TestMain(m *testing.M) { postgrestest.Main(m) }
 
 func migrate(dsn string) error { return store.Migrate(context.Background(), dsn) }
 
@@ -62,7 +62,7 @@ func TestCheckAsksTheDatabaseOnce(t *testing.T) {
 	if said, err := check(); err == nil || !strings.Contains(said, "FAILED  database: reading a secret: open "+file) {
 		t.Errorf("without its file: %v\n%s", err, said)
 	}
-	if err := os.WriteFile(file, []byte(boxtest.Database(t, migrate)+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(postgrestest.Database(t, migrate)+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if said, err := check(); err != nil || !strings.Contains(said, "ok      database: ") {
@@ -71,7 +71,7 @@ func TestCheckAsksTheDatabaseOnce(t *testing.T) {
 }
 
 func TestStopEndsTheWaitForADatabase(t *testing.T) {
-	metrics := boxtest.Address(t)
+	metrics := postgrestest.Address(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	cmd := newCommand(nil)

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/signer/nethsm"
-	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
 )
 
 const certificateLife = 365 * 24 * time.Hour
@@ -68,15 +67,15 @@ func (d *demo) holdCeremony(ctx context.Context) error {
 	}
 	// Only the signer's passphrase is stored. The others are needed only for this
 	// ceremony.
-	random := func() ceremony.Passphrase {
+	random := func() nethsm.Passphrase {
 		text := rand.Text()
 		return func() (string, error) { return text, nil }
 	}
-	device := ceremony.Device{
+	device := nethsm.Ceremony{
 		URL: d.installation.HSM, Trust: trust, Namespace: d.installation.HSMNamespace(),
 		Unlock: random(), Administrator: random(), NamespaceAdmin: random(), Operator: passphrase,
 	}
-	held, err := ceremony.Hold(ctx, device)
+	held, err := nethsm.Hold(ctx, device)
 	if err != nil {
 		return fmt.Errorf("setting up the HSM: %w", err)
 	}

@@ -17,14 +17,14 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestE2EDemoSignsRealInputWithoutAnyMirror(t *testing.T) {
-	closed := "http://" + boxtest.Address(t)
+	closed := "http://" + postgrestest.Address(t)
 	t.Setenv("HTTP_PROXY", closed)
 	t.Setenv("HTTPS_PROXY", closed)
 	t.Setenv("NO_PROXY", "localhost")

@@ -15,7 +15,7 @@ package main
 import (
 	"os"
 
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
-func main() { os.Exit(program.Main(newCommand())) }
+func main() { os.Exit(daemon.Main(newCommand())) }

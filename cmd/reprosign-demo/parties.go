@@ -10,8 +10,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // The parties, by the names that are in the policy.

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -25,7 +25,7 @@ func (d *demo) layOut(ctx context.Context) error {
 	d.installation = setup.Installation{Place: setup.Place{Dir: d.workspace.work}, Answers: setup.Answers{Name: logOrigin, Address: "127.0.0.1"}}
 	p := &d.installation.Ports
 	for _, port := range []*int{&p.Bus, &p.Dashboard, &p.Coordinator, &p.Signer, &p.Pages} {
-		address, err := box.ReserveAddress(ctx)
+		address, err := postgres.ReserveAddress(ctx)
 		if err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ func (d *demo) startRebuilders(ctx context.Context) error {
 
 func (d *demo) startRebuilder(ctx context.Context, name string) (err error) {
 	s := d.rebuilderSettings(name)
-	if s.Listen, err = box.ReserveAddress(ctx); err != nil {
+	if s.Listen, err = postgres.ReserveAddress(ctx); err != nil {
 		return err
 	}
 	if s.Golang.Go, err = d.installGoWrapper(name); err != nil {
@@ -154,7 +154,7 @@ func witnessKey(name string) string { return name + ".witness.example" }
 // startWitnesses starts the two witnesses, which know only the log's key.
 func (d *demo) startWitnesses(ctx context.Context) error {
 	for _, name := range witnessNames {
-		address, err := box.ReserveAddress(ctx)
+		address, err := postgres.ReserveAddress(ctx)
 		if err != nil {
 			return err
 		}
@@ -162,7 +162,7 @@ func (d *demo) startWitnesses(ctx context.Context) error {
 			Name: witnessKey(name), Key: d.workspace.partyPath(name, keyFile), State: d.workspace.partyPath(name, "memory"),
 			Logs: []string{d.policy.Log.Key.String()}, Listen: address,
 		}
-		if s.Metrics, err = box.ReserveAddress(ctx); err != nil {
+		if s.Metrics, err = postgres.ReserveAddress(ctx); err != nil {
 			return err
 		}
 		if _, err := d.reprosign(ctx, "witness", "init", "--name", s.Name, "--key", s.Key, "--state", s.State); err != nil {

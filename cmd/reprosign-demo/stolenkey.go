@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -61,7 +61,7 @@ func (d *demo) useStolenKey(ctx context.Context) error {
 // forgeIndex adds the package that nobody rebuilt to the mirror, and publishes an index
 // that is signed directly with the HSM.
 func (d *demo) forgeIndex(ctx context.Context) (err error) {
-	r, err := repository.Open(d.mirrorDir(), policy.IndexApt, repositorySuite)
+	r, err := repodir.Open(d.mirrorDir(), policy.IndexApt, repositorySuite)
 	if err != nil {
 		return err
 	}

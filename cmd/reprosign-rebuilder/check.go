@@ -14,14 +14,14 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/policydiff"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
-	"github.com/reprosign/reprosign/internal/status/fleet"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -33,7 +33,7 @@ const minFreeDisk = 20 << 30
 // check implements the subcommand check. It tests whether a rebuilder with the settings s
 // could take its first task, and reports each result to c. It may run while the rebuilder
 // is running.
-func check(ctx context.Context, c *program.Checkup, s settings.Rebuilder) {
+func check(ctx context.Context, c *daemon.Checkup, s settings.Rebuilder) {
 	if !c.Report("settings", "complete", checkSettings(s)) {
 		return
 	}
@@ -77,7 +77,7 @@ func describeIsolation(box *sandbox.Sandbox) string {
 
 // checkKey reports to c whether the attestation key, which signs the votes, can sign, and
 // whether version, the newest policy, lets it vote now.
-func checkKey(ctx context.Context, c *program.Checkup, s settings.Rebuilder, version *policy.Version) {
+func checkKey(ctx context.Context, c *daemon.Checkup, s settings.Rebuilder, version *policy.Version) {
 	key, available, err := loadKey(s)
 	if err == nil {
 		err = available(ctx)
@@ -112,15 +112,15 @@ func checkVoter(version *policy.Version, key attest.VerifierKey, now attest.Time
 		return "", fmt.Errorf("rebuilder %s votes in no suite of policy %d", key.Name(), version.Serial)
 	}
 	votes := fmt.Sprintf("votes on %v in %v until %v", r.Architectures, suites, r.ValidUntil)
-	if all := fleet.Of(&version.Policy, r.Operator); len(all) > 1 {
-		votes += fmt.Sprintf("; operator %s has the rebuilders %s", r.Operator, fleet.Describe(all...))
+	if all := policydiff.RebuildersOf(&version.Policy, r.Operator); len(all) > 1 {
+		votes += fmt.Sprintf("; operator %s has the rebuilders %s", r.Operator, policydiff.DescribeRebuilders(all...))
 	}
 	return votes, nil
 }
 
 // checkEnvironments reports to c whether this machine can install build environments, the
 // root file systems in which builds run.
-func checkEnvironments(ctx context.Context, c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
+func checkEnvironments(ctx context.Context, c *daemon.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
 	err := failure.InlineAdvice(box.CheckRoots(ctx))
 	if s.Packages.Dir == "" {
 		err = errors.New("setting packages.dir is empty, so recipes with a build environment fail here")
@@ -147,7 +147,7 @@ func checkFreeSpace(dir string) (string, error) {
 
 // checkArchives reports to c whether each archive in the policy has a reachable mirror. An
 // archive is a distribution's repository, from which sources and build environments come.
-func checkArchives(ctx context.Context, c *program.Checkup, version *policy.Version) {
+func checkArchives(ctx context.Context, c *daemon.Checkup, version *policy.Version) {
 	for _, a := range version.Archives {
 		found, err := workingMirror(ctx, a)
 		c.Report("archive "+a.Name, found, err)
@@ -172,7 +172,7 @@ func workingMirror(ctx context.Context, a policy.Archive) (string, error) {
 }
 
 func checkURL(ctx context.Context, url string) error {
-	client := httpclient.New(httpclient.Options{Proxy: true, Redirects: true, Upgrade: true, DialTimeout: program.CheckTime / 2, Timeout: program.CheckTime})
+	client := httpclient.New(httpclient.Options{Proxy: true, Redirects: true, Upgrade: true, DialTimeout: daemon.CheckTime / 2, Timeout: daemon.CheckTime})
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, url, http.NoBody)
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -51,7 +51,7 @@ func comparerConfig(s settings.Rebuilder, box *sandbox.Sandbox) compare.Config {
 //
 // An unusable diffoscope is an error unless the setting is autoDiffoscope. With that
 // setting, the function waits until diffoscope becomes usable.
-func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (func(context.Context) error, error) {
+func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *daemon.Program) (func(context.Context) error, error) {
 	if s.Diffoscope.Program == "" {
 		return func(context.Context) error { return nil }, nil
 	}
@@ -86,7 +86,7 @@ func newComparer(s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *
 
 // checkDiffoscope reports to c whether this rebuilder can compare files. With the default
 // setting, an unusable diffoscope is not an error.
-func checkDiffoscope(c *program.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
+func checkDiffoscope(c *daemon.Checkup, s settings.Rebuilder, box *sandbox.Sandbox) {
 	detail := diffoscopeProgram(s)
 	if detail == "" {
 		c.Report("diffoscope", "disabled; set diffoscope.program to auto to compare files that differ", nil)

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder"
 )
@@ -25,13 +25,13 @@ const defaultEvery = 24 * time.Hour
 
 func onceCommand(environ []string) *cobra.Command {
 	var cmd *cobra.Command
-	cmd = program.Command(environ, "once", "Build the releases that are waiting, and end", defaults(), func(ctx context.Context, s settings.Rebuilder) error {
+	cmd = daemon.Command(environ, "once", "Build the releases that are waiting, and end", defaults(), func(ctx context.Context, s settings.Rebuilder) error {
 		err := once(ctx, cmd.OutOrStdout(), s)
 		if bus.KindOf(err) == bus.KindNotReady {
 			err = failure.New(failure.Unavailable, err)
 		}
 		if err != nil {
-			return &program.ExitError{Status: failure.StatusOf(err), Err: err}
+			return &daemon.ExitError{Status: failure.StatusOf(err), Err: err}
 		}
 		return nil
 	})
@@ -56,10 +56,10 @@ The next run continues any work that this run leaves unfinished.`
 // once builds the waiting releases, and prints its progress and a summary to out.
 func once(ctx context.Context, out io.Writer, s settings.Rebuilder) error {
 	if err := checkSettings(s); err != nil {
-		return &program.UsageError{Err: err}
+		return &daemon.UsageError{Err: err}
 	}
 	// The empty address means that the program listens on no port.
-	p, err := program.New(s.Log, "")
+	p, err := daemon.New(s.Log, "")
 	if err != nil {
 		return err
 	}

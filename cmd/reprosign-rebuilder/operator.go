@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/sshagent"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/service/program"
-	"github.com/reprosign/reprosign/internal/service/program/about"
+	"github.com/reprosign/reprosign/internal/service/about"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/roots"
@@ -25,7 +25,7 @@ import (
 // settings. The serve and once commands both use it.
 type operator struct {
 	settings settings.Rebuilder
-	program  *program.Program
+	program  *daemon.Program
 	config   rebuilder.Config
 	conn     *bus.Conn // set by withAgent, before anything is built
 
@@ -35,7 +35,7 @@ type operator struct {
 }
 
 // loadOperator reads the policy and the key. It opens nothing that must be closed.
-func loadOperator(s settings.Rebuilder, p *program.Program) (*operator, error) {
+func loadOperator(s settings.Rebuilder, p *daemon.Program) (*operator, error) {
 	o := &operator{settings: s, program: p, config: rebuilder.Config{
 		Name: s.Name, Slots: s.Slots, Timeout: time.Duration(s.Timeout), Drain: time.Duration(s.Drain), Keep: int64(s.Keep) << 30, Log: p.Log,
 		Version: about.Version(), Directories: []string{s.Sandbox.WorkDir},
@@ -128,9 +128,9 @@ func loadKey(s settings.Rebuilder) (key attest.SigningKey, available func(contex
 	// Only config.AgentKey tells the sandbox which agent socket to hide from builds, and it
 	// reads only regular files.
 	case config.AgentKey(s.Key) == nil:
-		return key, nil, &program.UsageError{Err: errors.New("setting key: an OpenSSH public key must be in a regular file")}
+		return key, nil, &daemon.UsageError{Err: errors.New("setting key: an OpenSSH public key must be in a regular file")}
 	case agentKey.Socket() == "": // waiting would not help
-		return key, nil, &program.UsageError{Err: fmt.Errorf("setting key selects a key in ssh-agent, but %s is not set; "+
+		return key, nil, &daemon.UsageError{Err: fmt.Errorf("setting key selects a key in ssh-agent, but %s is not set; "+
 			"under systemd, set it with Environment= (docs/operate/keys-and-policy.md)", sshagent.SocketVariable)}
 	}
 	return key, agentKey.Check, nil
@@ -138,7 +138,7 @@ func loadKey(s settings.Rebuilder) (key attest.SigningKey, available func(contex
 
 // openRoots opens the store of build environments. It returns nil if the setting
 // packages.dir is empty.
-func openRoots(ctx context.Context, s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *program.Program) (*roots.Store, error) {
+func openRoots(ctx context.Context, s settings.Rebuilder, box *sandbox.Sandbox, conn *bus.Conn, p *daemon.Program) (*roots.Store, error) {
 	if s.Packages.Dir == "" {
 		return nil, nil //nolint:nilnil // an agent without a store builds with what its host has
 	}

@@ -8,14 +8,14 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/observe"
-	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/compare"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 )
@@ -23,7 +23,7 @@ import (
 // defaults returns the default settings. Sizes in the settings are in GiB.
 func defaults() settings.Rebuilder {
 	s := settings.Rebuilder{Slots: 1, Drain: config.Duration(time.Minute), Keep: rebuilder.DefaultKeep >> 30, Explain: true}
-	s.Log, s.Backends = settings.DefaultLog, backends.Defaults()
+	s.Log, s.Backends = settings.DefaultLog, backend.DefaultSettings()
 	s.Once.Patience = config.Duration(time.Minute)
 	s.Sandbox.Level = "auto"
 	s.Packages.Limit, s.Packages.Environments = roots.DefaultLimit>>30, roots.DefaultRoots
@@ -33,8 +33,8 @@ func defaults() settings.Rebuilder {
 }
 
 func newCommand(environ []string) *cobra.Command {
-	cmd := program.Command(environ, "reprosign-rebuilder", "Build releases and sign the hashes of the results", defaults(), serve)
-	cmd.AddCommand(program.CheckCommand(environ, "Check whether this machine can build, and say what to change", defaults(), check))
+	cmd := daemon.Command(environ, "reprosign-rebuilder", "Build releases and sign the hashes of the results", defaults(), serve)
+	cmd.AddCommand(daemon.CheckCommand(environ, "Check whether this machine can build, and say what to change", defaults(), check))
 	cmd.AddCommand(onceCommand(environ))
 	return cmd
 }
@@ -43,9 +43,9 @@ func newCommand(environ []string) *cobra.Command {
 // and, if packages.listen is set, serves its downloaded packages over HTTP.
 func serve(ctx context.Context, s settings.Rebuilder) error {
 	if err := checkSettings(s); err != nil {
-		return &program.UsageError{Err: err}
+		return &daemon.UsageError{Err: err}
 	}
-	p, err := program.New(s.Log, s.Listen)
+	p, err := daemon.New(s.Log, s.Listen)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func serve(ctx context.Context, s settings.Rebuilder) error {
 				return o.keyAvailable(ctx)
 			})
 			p.Measure(agent)
-			findings := backends.ExamineSandbox(ctx, s, agent.Sandbox)
+			findings := backend.ExamineSandbox(ctx, s, agent.Sandbox)
 			p.Diagnose(func(context.Context) []health.Finding { return findings })
 			p.Log.InfoContext(ctx, "agent ready", slog.String("rebuilder", s.Name), slog.Any("isolation", agent.Sandbox.Level()),
 				slog.Int("slots", s.Slots), slog.Uint64("policy", agent.Trust.Newest().Serial))

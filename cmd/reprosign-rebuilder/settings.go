@@ -14,10 +14,9 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/rebuilder"
 	"github.com/reprosign/reprosign/rebuilder/backend"
@@ -27,14 +26,14 @@ import (
 // checkSettings returns an error if a required setting is missing or a number is out of
 // range. Without this check, some mistakes would show only at the first task.
 func checkSettings(s settings.Rebuilder) error {
-	if err := program.CheckRequired(
-		program.Required{Setting: "name", Value: s.Name, What: "the rebuilder's name in the policy"},
-		program.Required{Setting: "policy", Value: s.Policy, What: "the file with the pinned, signed policy"},
-		program.Required{Setting: "key", Value: s.Key, What: "the file with the attestation key"},
-		program.Required{Setting: "spool", Value: s.Spool, What: "a directory that only this rebuilder uses"},
-		program.Required{Setting: "nats.url", Value: s.NATS.URL, What: "the address of the message bus"},
-		program.Required{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
-		program.Required{Setting: "sandbox.work_dir", Value: s.Sandbox.WorkDir, What: "a directory for builds and nothing else"},
+	if err := daemon.CheckRequired(
+		daemon.Required{Setting: "name", Value: s.Name, What: "the rebuilder's name in the policy"},
+		daemon.Required{Setting: "policy", Value: s.Policy, What: "the file with the pinned, signed policy"},
+		daemon.Required{Setting: "key", Value: s.Key, What: "the file with the attestation key"},
+		daemon.Required{Setting: "spool", Value: s.Spool, What: "a directory that only this rebuilder uses"},
+		daemon.Required{Setting: "nats.url", Value: s.NATS.URL, What: "the address of the message bus"},
+		daemon.Required{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
+		daemon.Required{Setting: "sandbox.work_dir", Value: s.Sandbox.WorkDir, What: "a directory for builds and nothing else"},
 	); err != nil {
 		return err
 	}
@@ -151,7 +150,7 @@ func secretPaths(s settings.Rebuilder) (secrets, sockets []string, err error) {
 // files that the coordinators store.
 func enabledBackends(s settings.Rebuilder, open func(context.Context, attest.Source) (io.ReadCloser, error)) ([]backend.Backend, error) {
 	fetcher := backend.Fetcher{FileRoots: s.Sources.FileRoots, Open: open}
-	available := backends.Config{Backends: s.Backends, Fetcher: fetcher, Environments: s.Packages.Dir != ""}
+	available := backend.Config{Backends: s.Backends, Fetcher: fetcher, Environments: s.Packages.Dir != ""}
 	if available.Environments {
 		available.GoDir = filepath.Join(s.Packages.Dir, "go")
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/cmd/internal/signerd"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 // certification holds the flags of the certify command, which creates the OpenPGP
@@ -45,7 +45,7 @@ policy. Time and user id cannot be changed later. Keep the file, and give it to 
 	cmd.Flags().StringVar(&c.lifetime, "lifetime", "none", "days or years until it expires, such as 90d or 2y, or none")
 	cmd.Flags().StringVar(&c.out, "out", "", "new file for the certificate")
 	cmd.Flags().StringVar(&c.revocation, "revocation", "", "new file for the revocation certificate (default the name in --out, with the ending .rev)")
-	program.Require(cmd, "config", "key", "user-id", "out")
+	daemon.Require(cmd, "config", "key", "user-id", "out")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return c.run(cmd.Context(), environ, cmd.OutOrStdout(), cmd.ErrOrStderr())
 	}
@@ -56,7 +56,7 @@ policy. Time and user id cannot be changed later. Keep the file, and give it to 
 func (c certification) run(ctx context.Context, environ []string, stdout, stderr io.Writer) error {
 	lifetime, err := signingkey.ParseLifetime(c.lifetime)
 	if err != nil {
-		return &program.UsageError{Err: err}
+		return &daemon.UsageError{Err: err}
 	}
 	m, err := signerd.OpenMachine(c.file, environ, stderr)
 	if err != nil {
@@ -102,6 +102,6 @@ output. reprosign secure-boot enable creates a key and its certificate in one st
 	cmd.Flags().StringVar(&options.Subject, "subject", "", "name in the certificate, which firmware shows")
 	cmd.Flags().StringVar(&options.Out, "out", "", "new file for the result")
 	cmd.Flags().BoolVar(&options.Request, "request", false, "write a certificate request (PKCS #10) instead")
-	program.Require(cmd, "config", "key", "subject", "out")
+	daemon.Require(cmd, "config", "key", "subject", "out")
 	return cmd
 }

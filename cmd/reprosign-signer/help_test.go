@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/service/program/about/abouttest"
+	"github.com/reprosign/reprosign/internal/service/about/abouttest"
 )
 
 func TestHelpGroupsLongListsOfFlags(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/signerd"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 func importCommand(environ []string) *cobra.Command {
@@ -34,7 +34,7 @@ other copies of it are destroyed; docs/operate/hsm.md lists where they can be.`,
 	cmd.Flags().StringVar(&i.Fingerprint, "fingerprint", "", "key to move, if several keys in the file can sign")
 	cmd.Flags().StringVar(&i.Passphrase, "passphrase", "", "file with the passphrase of the secret key")
 	cmd.Flags().StringVar(&i.Out, "out", "", "file for the certificate")
-	program.Require(cmd, "config", "key", "admin", "out")
+	daemon.Require(cmd, "config", "key", "admin", "out")
 	cmd.RunE = func(cmd *cobra.Command, arguments []string) error {
 		i.SecretKey = arguments[0]
 		return i.Run(cmd.Context(), environ, cmd.OutOrStdout(), cmd.ErrOrStderr())

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/cmd/internal/signerd"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 // keyCommands builds the subcommands of "key", and holds their common flags: config is
@@ -33,7 +33,7 @@ still matches the records. docs/operate/signing-key.md shows the whole life of a
 Without --config, they look for signer.toml above and beside the certificate, in the working directory, in ./reprosign,
 beside the file in REPROSIGN_CONFIG, and in /etc/reprosign. The file and the directories above it must
 belong to you or to root, and others must not be able to replace it.`,
-		Args: program.NoArguments,
+		Args: daemon.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.PersistentFlags().StringVar(&k.config, "config", "", "configuration file of the signer (TOML)")
@@ -86,7 +86,7 @@ old one expires.`,
 			}
 			end, err := time.Parse(time.DateOnly, until)
 			if err != nil {
-				return &program.UsageError{Err: fmt.Errorf("--until %q is not a date, expected YYYY-MM-DD or never", until)}
+				return &daemon.UsageError{Err: fmt.Errorf("--until %q is not a date, expected YYYY-MM-DD or never", until)}
 			}
 			return ceremony.Extend(ctx, args[0], end, out)
 		}),
@@ -94,7 +94,7 @@ old one expires.`,
 	cmd.Flags().StringVar(&until, "until", "", "day on which the certificate expires, at 00:00 UTC: YYYY-MM-DD, or never")
 	cmd.Flags().StringVar(&out, "out", "", "new file for the result (default replace CERTIFICATE)")
 	k.defineIDFlag(cmd)
-	program.Require(cmd, "until")
+	daemon.Require(cmd, "until")
 	return cmd
 }
 
@@ -171,7 +171,7 @@ private/revocations when it creates a key.`,
 			}
 			if r.Stored == "" {
 				if r.Reason, err = parseReason(reason); err != nil {
-					return &program.UsageError{Err: err}
+					return &daemon.UsageError{Err: err}
 				}
 			}
 			return ceremony.Revoke(ctx, r)

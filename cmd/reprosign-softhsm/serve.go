@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/observe"
-	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/signer/nethsm/nethsmtest"
 )
 
@@ -67,7 +67,7 @@ TLS fingerprint of the self-signed certificate, or insecure-plain-http with --pl
 // graceTimeout to finish.
 func serve(ctx context.Context, o options, stdout, stderr io.Writer) error {
 	if o.listen == "" {
-		return &program.UsageError{Err: errors.New("no address to listen on: name one with --listen, for example --listen 127.0.0.1:8443")}
+		return &daemon.UsageError{Err: errors.New("no address to listen on: name one with --listen, for example --listen 127.0.0.1:8443")}
 	}
 	device := nethsmtest.New()
 	if o.state != "" {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/service/program/about"
+	"github.com/reprosign/reprosign/internal/service/about"
 )
 
 // app is one run of the program.

@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/publisher/live"
-	"github.com/reprosign/reprosign/internal/service/program"
-	"github.com/reprosign/reprosign/internal/service/program/about"
+	"github.com/reprosign/reprosign/internal/release/submit"
+	"github.com/reprosign/reprosign/internal/service/about"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -40,7 +40,7 @@ type app struct {
 	deadline time.Time // when --timeout expires; zero if the command does not wait
 	progress progress
 
-	display *live.Display // nil unless standard error is a terminal that can move its cursor
+	display *submit.Display // nil unless standard error is a terminal that can move its cursor
 
 	noSourceCheck bool // --no-source-check
 }
@@ -51,7 +51,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	a := &app{Console: console.Console{Stdout: stdout, Stderr: stderr}, stdin: stdin, environ: environ, settings: defaultSettings()}
 	a.NoColor = a.getenv("NO_COLOR") != ""
 	if a.getenv("TERM") != "dumb" {
-		a.display = live.On(stderr)
+		a.display = submit.NewDisplay(stderr)
 		a.Above = a.display.Above
 	}
 	err := a.execute(ctx, args)
@@ -98,7 +98,7 @@ setting url in the table [nats], for example, is the variable REPROSIGN_NATS_URL
   reprosign verify --dir dist --trust trust.json`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
-		Args:          program.NoArguments,
+		Args:          daemon.NoArguments,
 		RunE: func(*cobra.Command, []string) error {
 			fmt.Fprint(a.Stderr, overview)
 			return failure.Usagef("no command")
@@ -157,7 +157,7 @@ func (a *app) runE(action func(ctx context.Context, args []string) error) func(*
 // group returns a command that has no action of its own, only the given subcommands.
 func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	g := &cobra.Command{
-		Use: use, Short: short, Args: program.NoArguments,
+		Use: use, Short: short, Args: daemon.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return failure.Usagef("no command; %s --help lists them", cmd.CommandPath())
 		},
@@ -198,8 +198,8 @@ func addSection(root *cobra.Command, title string, commands ...*cobra.Command) {
 
 // checkCommandFor returns the "check" subcommand of a long-running command whose settings
 // have type S. The subcommand loads the settings and passes them to check.
-func checkCommandFor[S any](a *app, example, short string, defaults S, check func(context.Context, *program.Checkup, S)) *cobra.Command {
-	cmd := program.CheckCommand(environOf(a, defaults), short, defaults, func(ctx context.Context, c *program.Checkup, s S) {
+func checkCommandFor[S any](a *app, example, short string, defaults S, check func(context.Context, *daemon.Checkup, S)) *cobra.Command {
+	cmd := daemon.CheckCommand(environOf(a, defaults), short, defaults, func(ctx context.Context, c *daemon.Checkup, s S) {
 		a.argsParsed = true
 		check(ctx, c, s)
 	})

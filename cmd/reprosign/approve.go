@@ -10,12 +10,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/approve"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/approve"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 func (a *app) approveCommand() *cobra.Command {
@@ -88,7 +88,7 @@ the policy in the trust file.`,
 	f.BoolVar(&yes, "yes", false, "sign without asking; without a terminal, the command never asks")
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "trust")...)
-	program.Require(cmd, "key")
+	daemon.Require(cmd, "key")
 	return cmd
 }
 

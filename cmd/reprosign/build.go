@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/cmd/internal/localbuild"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/release/reason"
 	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
-	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/rebuilder/localbuild"
 )
 
 func (a *app) buildCommand() *cobra.Command {

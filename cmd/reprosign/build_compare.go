@@ -4,9 +4,9 @@ import (
 	"os"
 	"slices"
 
-	"github.com/reprosign/reprosign/cmd/internal/localbuild"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/rebuilder/localbuild"
 )
 
 // splitCompared splits the arguments of reprosign build into projects and further files for

@@ -5,14 +5,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/operate/bushost"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/admin/bushost"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 func (a *app) busCommand() *cobra.Command {
 	defaults := bushost.Defaults()
-	cmd := program.Command(environOf(a, defaults), "bus", "Keep the accounts of a separate NATS server in step with the policy", defaults,
+	cmd := daemon.Command(environOf(a, defaults), "bus", "Keep the accounts of a separate NATS server in step with the policy", defaults,
 		func(ctx context.Context, s settings.BusHost) error {
 			// The command line is valid, so later errors need no usage hints.
 			a.argsParsed = true

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -72,7 +72,7 @@ func cosign(t *testing.T, dir, decision string, args ...string) (accepted bool, 
 	cmd := exec.CommandContext(t.Context(), strings.TrimSpace(string(tool)), append([]string{
 		"verify-blob-attestation", "--key", "trust/statement-signer.pub", "--bundle", decision, "--trusted-root", "trust/trusted_root.json",
 	}, args...)...)
-	nowhere := "http://" + boxtest.Address(t)
+	nowhere := "http://" + postgrestest.Address(t)
 	cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "PATH=" + os.Getenv("PATH"), "HTTP_PROXY=" + nowhere, "HTTPS_PROXY=" + nowhere}
 	output, err = cmd.CombinedOutput()
 	if (err == nil) != strings.Contains(string(output), "Verified OK") {

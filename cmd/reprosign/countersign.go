@@ -9,13 +9,12 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/approve"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
+	"github.com/reprosign/reprosign/internal/admin/setup"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/operate/approve"
-	"github.com/reprosign/reprosign/internal/operate/countersign"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // countersigning holds the state of one run of reprosign countersign. The command adds an
@@ -28,7 +27,7 @@ import (
 //   - a lift, which undoes the withdrawal of files
 //   - the approval of a file or tag that nobody rebuilt
 //
-// Package admin represents exemptions, rollbacks and lifts as an [admin.Approval].
+// Package statement represents exemptions, rollbacks and lifts as a [statement.Approval].
 type countersigning struct {
 	*app
 
@@ -77,14 +76,14 @@ beside FILE and has the approved name. For the approval of a tag, run the comman
 
 func (s *countersigning) run(ctx context.Context) error {
 	const timeout = 20 * time.Second
-	document, err := admin.Recognize(s.file)
+	document, err := statement.Recognize(s.file)
 	if err != nil {
 		return err
 	}
 	// An exemption or a rollback takes any number of copies, and the approval of a file or
 	// tag at most one. A policy or a lift takes none.
-	takesCopies := document == admin.ExemptionDocument || document == admin.RollbackDocument ||
-		document == admin.ApprovalDocument && len(s.copies) == 1
+	takesCopies := document == statement.ExemptionDocument || document == statement.RollbackDocument ||
+		document == statement.ApprovalDocument && len(s.copies) == 1
 	if len(s.copies) > 0 && !takesCopies {
 		return failure.Usagef("unexpected argument %s; sign one file at a time", s.copies[len(s.copies)-1])
 	}
@@ -99,13 +98,13 @@ func (s *countersigning) run(ctx context.Context) error {
 		}
 	}
 	switch document {
-	case admin.ExemptionDocument:
+	case statement.ExemptionDocument:
 		return s.signExemption(ctx)
-	case admin.RollbackDocument:
+	case statement.RollbackDocument:
 		return s.signRollback(ctx)
-	case admin.LiftDocument:
+	case statement.LiftDocument:
 		return s.signLift(ctx)
-	case admin.ApprovalDocument:
+	case statement.ApprovalDocument:
 		return s.signApproval(ctx)
 	default:
 		return s.signNextPolicy(ctx)
@@ -135,17 +134,17 @@ func (s *countersigning) signNextPolicy(ctx context.Context) error {
 	// Record the admin's review, so that the admin's trust file can advance to this policy
 	// later.
 	s.reviewForOwnTrust(&proposal)
-	result, err := countersign.Policy(ctx, s.file, proposal, s.isOnline)
+	result, err := setup.CountersignPolicy(ctx, s.file, proposal, s.isOnline)
 	if err != nil {
 		return err
 	}
 	switch result.Next {
-	case countersign.FinishRestore:
+	case setup.FinishRestore:
 		s.Hintf("%s has enough signatures; it must be beside config.toml on the restored machine, where this finishes the restore: `reprosign restore --in-place%s`",
 			shellPath(result.File), restoredDirFlag(result.File))
-	case countersign.SwitchLog:
+	case setup.SwitchLog:
 		s.Hintf("%s has enough signatures; it changes the log's key, so send it back to the admin who runs reprosign log switch", shellPath(result.File))
-	case countersign.AsUsual:
+	case setup.AsUsual:
 		s.reportProposed(flags, result.Proposal, result.Result)
 	}
 	return nil
@@ -212,7 +211,7 @@ func (s *countersigning) signRollback(ctx context.Context) error {
 
 // saveUnsubmitted writes an approval that was signed offline, and prints whom to send it
 // to.
-func (s *countersigning) saveUnsubmitted(approval *admin.Approval) error {
+func (s *countersigning) saveUnsubmitted(approval *statement.Approval) error {
 	if err := approval.Save(s.file); err != nil {
 		return err
 	}
@@ -241,7 +240,7 @@ func (s *countersigning) signLift(ctx context.Context) error {
 // saveOrReport writes approval back to s.file if signatures are still missing. Otherwise
 // the approval has been submitted, and saveOrReport calls explain and prints the approval's
 // digest.
-func (s *countersigning) saveOrReport(approval *admin.Approval, explain func()) error {
+func (s *countersigning) saveOrReport(approval *statement.Approval, explain func()) error {
 	return s.saveOrReportApproval(approvalFlags{out: s.file, force: true}, approval, explain)
 }
 

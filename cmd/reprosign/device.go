@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/cmd/internal/hsm"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/nethsm/hsmadmin"
 )
 
 // testSignatureText is signed to test an existing key. The text declares itself a test,
@@ -125,20 +125,20 @@ func (d *attachedDevice) CertifyX509(ctx context.Context, name string, selfSign 
 	if id, err = d.generate(ctx, name, setup.RSA2048); err != nil {
 		return "", c, err
 	}
-	c, err = hsm.SignX509(ctx, d.device, d.State, id, selfSign)
+	c, err = hsmadmin.SignX509(ctx, d.device, d.State, id, selfSign)
 	return id, c, err
 }
 
 // ImportX509 implements [setup.HSM].
 func (d *attachedDevice) ImportX509(ctx context.Context, name string, c signingkey.X509, private crypto.Signer) (string, error) {
 	id := d.keyID(name, c.PublicKey())
-	return id, hsm.ImportX509(ctx, d.device, d.State, id, c, func() error { return d.store(ctx, id, private) })
+	return id, hsmadmin.ImportX509(ctx, d.device, d.State, id, c, func() error { return d.store(ctx, id, private) })
 }
 
 // FindX509 implements [setup.HSM].
 func (d *attachedDevice) FindX509(ctx context.Context, name string, c signingkey.X509) (string, error) {
 	id := d.keyID(name, c.PublicKey())
-	return id, hsm.CheckX509(ctx, d.device, id, c)
+	return id, hsmadmin.CheckX509(ctx, d.device, id, c)
 }
 
 // Import implements [setup.HSM]. It stores the private key of old in the device, unless the
@@ -223,7 +223,7 @@ func (d *attachedDevice) signer(ctx context.Context, id, purpose string) (crypto
 	if err != nil {
 		return nil, err
 	}
-	return key.Signer(ctx, k), hsm.Recorder(d.State)(id, purpose)
+	return key.Signer(ctx, k), hsmadmin.Recorder(d.State)(id, purpose)
 }
 
 // Finish implements [setup.HSM]. Only the device's own tools can back it up.

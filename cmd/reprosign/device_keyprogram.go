@@ -7,9 +7,9 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/reprosign/reprosign/cmd/internal/keyprogram"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/signer/keyprogram"
 )
 
 // keyProgram is the [setup.Device] for a key service, such as Vault or AWS KMS. The signer

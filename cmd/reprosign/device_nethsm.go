@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/cmd/internal/hsm"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
+	"github.com/reprosign/reprosign/signer/nethsm/hsmadmin"
 )
 
 // hsmFlags holds the flags that give access to a signing device.
@@ -90,10 +90,10 @@ type netHSM struct {
 }
 
 // open opens the NetHSM that is configured in the signer's settings s.
-func (n netHSM) open(s *setup.Signer) (*hsm.Device, error) {
+func (n netHSM) open(s *setup.Signer) (*hsmadmin.Device, error) {
 	f := n.flags
-	return hsm.Open(s, hsm.Access{
-		Files:  map[hsm.Kind]string{hsm.Admin: f.admin, hsm.Unlock: f.unlock, hsm.Backup: f.backup, hsm.NamespaceAdmin: f.namespace},
+	return hsmadmin.Open(s, hsmadmin.Access{
+		Files:  map[hsmadmin.Kind]string{hsmadmin.Admin: f.admin, hsmadmin.Unlock: f.unlock, hsmadmin.Backup: f.backup, hsmadmin.NamespaceAdmin: f.namespace},
 		Shares: n.shares(f.shares), Holders: n.holders(), NewSignerPassphrase: f.newSignerPassphrase,
 		Read: readPassphrase, Sealed: n.explainSealed, Step: n.step, Note: n.Notef, Hint: n.Hintf, Warn: n.Warnf,
 	})

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/pkcs11"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 func (a *app) evidenceCommand() *cobra.Command {
@@ -110,14 +110,14 @@ func (a *app) printBundle(d *verify.Contents, report *evidence.Report) {
 		a.Printf("  %-12s %s, isolation %s, finished %v", r.Outcome, r.Rebuilder, r.Isolation, r.Finished)
 	}
 	for _, f := range d.Artifacts {
-		a.Printf("  %v  %s, %s, %d bytes", f.SHA256, outputname.Short(f.Name), f.Kind, f.Size)
+		a.Printf("  %v  %s, %s, %d bytes", f.SHA256, artifactname.Short(f.Name), f.Kind, f.Size)
 	}
 	for _, s := range d.Signatures {
 		if s.Attachable != "" {
-			a.Printf("  signature to attach to %s by %s", outputname.Short(s.Artifact), s.Fingerprint)
+			a.Printf("  signature to attach to %s by %s", artifactname.Short(s.Artifact), s.Fingerprint)
 			continue
 		}
-		a.Printf("  signature over %s by %s", outputname.Short(s.Artifact), s.Fingerprint)
+		a.Printf("  signature over %s by %s", artifactname.Short(s.Artifact), s.Fingerprint)
 	}
 	if report == nil {
 		return

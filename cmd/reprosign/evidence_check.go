@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 func (a *app) evidenceAnchorCommand() *cobra.Command {
@@ -50,7 +50,7 @@ except for the files.`,
 	cmd.Flags().StringVar(&origin, "origin", "", "origin of the other log")
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, "trust")
-	program.Require(cmd, "key", "origin")
+	daemon.Require(cmd, "key", "origin")
 	return cmd
 }
 
@@ -153,7 +153,7 @@ This does not prove that the file contains all statements. Evidence bundles prov
 			for _, vote := range votes {
 				a.Printf("  %s of %s: %s", vote.Rebuilder, vote.Operator, vote.Outcome)
 				for _, f := range vote.Artifacts {
-					a.Printf("    %v  %s", f.SHA256, outputname.Short(f.Name))
+					a.Printf("    %v  %s", f.SHA256, artifactname.Short(f.Name))
 				}
 			}
 			return nil

@@ -10,7 +10,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/client/refresh"
 	"github.com/reprosign/reprosign/internal/client/verify"
 )
 
@@ -60,7 +59,7 @@ left as it is.`,
 	return cmd
 }
 
-func (a *app) updater(ctx context.Context) (*refresh.Updater, error) {
+func (a *app) updater(ctx context.Context) (*query.ProofUpdater, error) {
 	if a.settings.Dashboard == "" {
 		return nil, failure.Usagef("setting dashboard is missing; pass --dashboard URL")
 	}
@@ -72,12 +71,12 @@ func (a *app) updater(ctx context.Context) (*refresh.Updater, error) {
 	if err != nil {
 		return nil, err
 	}
-	return refresh.NewUpdater(ctx, dashboard, trust)
+	return query.NewProofUpdater(ctx, dashboard, trust)
 }
 
 // updateFiles updates each evidence file and prints the results. It continues after a
 // failure unless ctx has ended, and returns the most severe error.
-func (a *app) updateFiles(ctx context.Context, updater *refresh.Updater, files []string, output string) error {
+func (a *app) updateFiles(ctx context.Context, updater *query.ProofUpdater, files []string, output string) error {
 	doc := updateDocument{Schema: "reprosign/evidence-update/v1"}
 	var failures []error
 	for _, file := range files {

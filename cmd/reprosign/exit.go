@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -16,7 +16,7 @@ func exitCode(err error) int {
 		return status
 	}
 	// These errors carry no status.
-	var usageErr *program.UsageError
+	var usageErr *daemon.UsageError
 	switch {
 	case errors.As(err, &usageErr):
 		return failure.Usage

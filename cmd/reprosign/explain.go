@@ -14,10 +14,10 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/format/archivediff"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/format/builddiff"
+	"github.com/reprosign/reprosign/internal/release/reason"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
-	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // explainDocument is the JSON output of reprosign explain.
@@ -109,7 +109,7 @@ func (a *app) explain(ctx context.Context, target query.Target) (query.Explanati
 		a.warnOfMissingRebuilders(ctx, conn, x.Release)
 	// Another file was signed under the name of the user's file.
 	case x.DiffersFrom != nil:
-		x.Comparison = archivediff.Describe(a.compareWithSigned(ctx, conn, x, target.File))
+		x.Comparison = builddiff.Describe(a.compareWithSigned(ctx, conn, x, target.File))
 	// The release ended unsigned because builds differ, for example from the publisher's
 	// claim (the digests of its own build).
 	case target.File != "" && x.Release != nil && x.Release.ContradictsClaim():
@@ -150,14 +150,14 @@ func (a *app) warnOfMissingRebuilders(ctx context.Context, conn *bus.Conn, relea
 // if the comparison has no result for the file.
 func (a *app) compareWithRebuilt(ctx context.Context, conn *bus.Conn, release *query.Release, path string) []string {
 	if a.settings.Role != string(bus.RolePublisher) {
-		return archivediff.Describe(nil, errors.New("only the release's publisher can download the rebuilders' file"))
+		return builddiff.Describe(nil, errors.New("only the release's publisher can download the rebuilders' file"))
 	}
 	c := a.newClient()
 	c.Conn = conn
 	c.SetTimeout(query.ComparisonWait)
 	files, err := c.CompareClaim(ctx, release, []string{path})
 	if err != nil {
-		return archivediff.Describe(nil, err)
+		return builddiff.Describe(nil, err)
 	}
 	if len(files) == 0 {
 		return nil
@@ -167,7 +167,7 @@ func (a *app) compareWithRebuilt(ctx context.Context, conn *bus.Conn, release *q
 
 // compareWithSigned compares the file at path with x.DiffersFrom, the file that was signed
 // under its name.
-func (a *app) compareWithSigned(ctx context.Context, conn *bus.Conn, x query.Explanation, path string) (*archivediff.Difference, error) {
+func (a *app) compareWithSigned(ctx context.Context, conn *bus.Conn, x query.Explanation, path string) (*builddiff.Difference, error) {
 	if a.settings.Role != string(bus.RolePublisher) {
 		return nil, errors.New("only publishers can download the signed file")
 	}
@@ -328,7 +328,7 @@ func (a *app) printDifferences(d *bus.Differences) {
 		a.Printf("  %s: %s", reason.CauseLabel(d.Cause), d.Cause)
 	}
 	for _, f := range d.Files {
-		a.Printf("  %s differs:", outputname.Short(f.Name))
+		a.Printf("  %s differs:", artifactname.Short(f.Name))
 		for _, v := range f.Versions {
 			from := "built by " + cmp.Or(strings.Join(v.Rebuilders, ", "), "no rebuilder")
 			if v.Published {

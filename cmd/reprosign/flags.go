@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/export"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 // durationFlag defines a duration flag that also accepts whole weeks and days, such as 7d.
@@ -90,7 +90,7 @@ func (f *exportFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.dir, "dir", "", "directory for the files; created if it does not exist")
 	cmd.Flags().BoolVar(&f.force, "force", false, "replace existing files")
 	console.OutputFlag(cmd, &f.output, "text", "json")
-	program.Require(cmd, "dir")
+	daemon.Require(cmd, "dir")
 }
 
 // filesDocument is the JSON output that lists the files that a command wrote.

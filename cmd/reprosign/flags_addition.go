@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 )
 
 const additionHelp = `The HSM creates the key and its certificate, or imports the key of --import-key. Both are added to the signer's configuration,

@@ -8,13 +8,13 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
-func (a *app) adminClient() admin.Client {
-	return admin.Client{
+func (a *app) adminClient() statement.Client {
+	return statement.Client{
 		Connect: a.connect, Newest: a.newestPolicy, Invocation: a.invocation(),
 		Done: a.Donef, Note: a.Notef, Hint: a.Hintf, Warn: a.Warnf,
 	}
@@ -22,7 +22,7 @@ func (a *app) adminClient() admin.Client {
 
 // confirmingAdminClient is like [app.adminClient], but the client prompts for confirmation
 // at a terminal unless yes is set.
-func (a *app) confirmingAdminClient(yes bool) admin.Client {
+func (a *app) confirmingAdminClient(yes bool) statement.Client {
 	c := a.adminClient()
 	c.Confirm = a.confirmFunc(yes)
 	return c
@@ -54,7 +54,7 @@ func (f *approvalFlags) define(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.out, "out", "", "file for the approval if signatures are still missing (default standard output)")
 	cmd.Flags().BoolVar(&f.force, "force", false, "replace the file if it exists")
 	console.OutputFlag(cmd, &f.output, "text", "json")
-	program.Require(cmd, "key")
+	daemon.Require(cmd, "key")
 }
 
 // approvalDocument is the JSON output for an accepted approval.
@@ -72,7 +72,7 @@ type approvalDocument struct {
 // saveOrReportApproval writes approval to f.out for the next admin if signatures are still
 // missing. Otherwise the coordinator has accepted the approval. The function then calls
 // explain, and prints the digest of the approval or the JSON output.
-func (a *app) saveOrReportApproval(f approvalFlags, approval *admin.Approval, explain func()) error {
+func (a *app) saveOrReportApproval(f approvalFlags, approval *statement.Approval, explain func()) error {
 	if approval.Tally.Missing > 0 {
 		data, err := approval.Envelope.Encode()
 		if err != nil {
@@ -103,7 +103,7 @@ func (a *app) saveOrReportApproval(f approvalFlags, approval *admin.Approval, ex
 
 // hintMissingSignatures prints who must still sign the approval that was written to file,
 // and how. file is empty for standard output.
-func (a *app) hintMissingSignatures(approval *admin.Approval, file string) {
+func (a *app) hintMissingSignatures(approval *statement.Approval, file string) {
 	a.Notef("nothing is %s yet: it needs %s", approval.Effect, approval.Tally)
 	if file == "" {
 		a.Hintf("save the output as a file, or repeat the command with --out FILE, and send the file to them; each runs `reprosign countersign FILE --key KEY`")

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/reprosign/reprosign/internal/service/program/about"
+	"github.com/reprosign/reprosign/internal/service/about"
 )
 
 // flagGroup is a set of flags that the help lists under the heading "Flags for PURPOSE".

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/operate/mistake"
-	"github.com/reprosign/reprosign/internal/service/program/about"
-	"github.com/reprosign/reprosign/internal/service/program/about/abouttest"
+	"github.com/reprosign/reprosign/internal/admin/usage"
+	"github.com/reprosign/reprosign/internal/service/about"
+	"github.com/reprosign/reprosign/internal/service/about/abouttest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -89,7 +89,7 @@ func TestHelpGroupsLongListsOfFlags(t *testing.T) {
 
 func TestGuessesAreNoCommandsAndLeadToCommandsThatExist(t *testing.T) {
 	t.Parallel()
-	for _, guess := range mistake.Guesses() {
+	for _, guess := range usage.Guesses() {
 		all := allCommands(t)
 		for _, typed := range guess.Typed {
 			if all["reprosign "+typed] != nil {
@@ -113,7 +113,7 @@ func TestGuessesAreNoCommandsAndLeadToCommandsThatExist(t *testing.T) {
 func TestTextArgumentsBelongToCommandsThatExist(t *testing.T) {
 	t.Parallel()
 	all := allCommands(t)
-	for _, path := range mistake.CommandsWithTextArgument() {
+	for _, path := range usage.CommandsWithTextArgument() {
 		if all[path] == nil {
 			t.Errorf("there is no command %s", path)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/publisher/repohook"
+	"github.com/reprosign/reprosign/internal/repo/hook"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -31,7 +31,7 @@ command if conf/distributions says:
 If the index is not signed, reprepro keeps the old one. Run reprepro export to publish the change later.`,
 		Example: "  reprosign hook reprepro dists/stable/Release.new dists/stable/InRelease.new dists/stable/Release.gpg.new",
 		Args:    cobra.RangeArgs(1, 3),
-	}, func(ctx context.Context, h *repohook.Hook, args []string) error {
+	}, func(ctx context.Context, h *hook.Hook, args []string) error {
 		return h.Reprepro(ctx, args[0], args[1:], a.getenv)
 	})
 }
@@ -47,7 +47,7 @@ If the index is refused, clients keep the old one. If the command is interrupted
 		Example: `  aptly publish update -skip-signing stable filesystem:staging:
   reprosign hook aptly /srv/apt-staging /srv/apt stable`,
 		Args: cobra.ExactArgs(3),
-	}, func(ctx context.Context, h *repohook.Hook, args []string) error {
+	}, func(ctx context.Context, h *hook.Hook, args []string) error {
 		if err := h.Aptly(ctx, args[0], args[1], args[2]); err != nil {
 			return err
 		}
@@ -70,7 +70,7 @@ If the database is refused, clients keep the old one. If the command is interrup
 		Args: cobra.MinimumNArgs(2),
 	}
 	cmd.Flags().SetInterspersed(false)
-	return a.withHook(cmd, func(ctx context.Context, h *repohook.Hook, args []string) error {
+	return a.withHook(cmd, func(ctx context.Context, h *hook.Hook, args []string) error {
 		// Everything after the tool's name goes to the tool, so refuse a flag of the hook
 		// there.
 		for _, word := range args[1:] {
@@ -87,7 +87,7 @@ If the database is refused, clients keep the old one. If the command is interrup
 // withHook adds the flags of index sign to cmd, makes cmd call action with a configured
 // hook, and returns cmd. A hook lets a repository tool, such as reprepro, get its index
 // signed by reprosign.
-func (a *app) withHook(cmd *cobra.Command, action func(context.Context, *repohook.Hook, []string) error) *cobra.Command {
+func (a *app) withHook(cmd *cobra.Command, action func(context.Context, *hook.Hook, []string) error) *cobra.Command {
 	var signFlags indexSignFlags
 	cmd.RunE = a.runE(func(ctx context.Context, args []string) error {
 		// The hook connects only when it needs the server. From then on, warnings about the
@@ -100,7 +100,7 @@ func (a *app) withHook(cmd *cobra.Command, action func(context.Context, *repohoo
 			}
 			return c, err
 		}
-		signer := &repohook.PublisherSigner{
+		signer := &hook.PublisherSigner{
 			Connect: connect,
 			Trust:   a.trust,
 			Report:  func(r *signindex.Result) error { return a.printIndex(r, "text") },
@@ -108,7 +108,7 @@ func (a *app) withHook(cmd *cobra.Command, action func(context.Context, *repohoo
 		}
 		defer signer.Close()
 		defer func() { stopWatching() }()
-		hook := &repohook.Hook{Signer: signer, Timeout: signFlags.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf, Unlisted: func(file string) { a.printUnlisted(file) }}
+		hook := &hook.Hook{Signer: signer, Timeout: signFlags.timeout, Stdout: a.Stdout, Stderr: a.Stderr, Warn: a.Warnf, Unlisted: func(file string) { a.printUnlisted(file) }}
 		return action(ctx, hook, args)
 	})
 	signFlags.define(cmd)

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/publisher/remote"
+	"github.com/reprosign/reprosign/internal/repo/remote"
 )
 
 // hookObjectStoreCommand returns the commands that copy a package repository from and to

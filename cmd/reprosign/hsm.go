@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/console"
-	"github.com/reprosign/reprosign/cmd/internal/hsm"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
+	"github.com/reprosign/reprosign/signer/nethsm/hsmadmin"
 )
 
 func (a *app) hsmCommand() *cobra.Command {
@@ -28,7 +28,7 @@ func (a *app) hsmCommand() *cobra.Command {
 }
 
 // withHSM opens the NetHSM in the signer's settings, calls work, and closes the device.
-func (a *app) withHSM(f signerFlags, work func(*hsm.Device) error) error {
+func (a *app) withHSM(f signerFlags, work func(*hsmadmin.Device) error) error {
 	s, err := setup.RequireSigner(a.signerFile(f))
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ You will trust whichever device answers at this address, so use a direct cable o
 
 func (a *app) hsmSetupCommand() *cobra.Command {
 	var f signerFlags
-	var o hsm.SetupOptions
+	var o hsmadmin.SetupOptions
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "setup",
@@ -93,7 +93,7 @@ If it is interrupted, run it again, and it continues. If nothing differs, it cha
   reprosign hsm setup --share first.share --share third.share --dry-run`,
 		Args: cobra.NoArgs,
 		RunE: a.runE(func(ctx context.Context, _ []string) error {
-			return a.withHSM(f, func(d *hsm.Device) error {
+			return a.withHSM(f, func(d *hsmadmin.Device) error {
 				if dryRun {
 					return a.printHSMPlan(ctx, d, o, f.hsm.newSignerPassphrase)
 				}
@@ -118,13 +118,13 @@ If it is interrupted, run it again, and it continues. If nothing differs, it cha
 
 // printHSMPlan prints the changes that hsm setup would make. It returns an error for
 // differences that setup cannot fix.
-func (a *app) printHSMPlan(ctx context.Context, d *hsm.Device, o hsm.SetupOptions, newPassphrase bool) error {
+func (a *app) printHSMPlan(ctx context.Context, d *hsmadmin.Device, o hsmadmin.SetupOptions, newPassphrase bool) error {
 	list, err := d.Plan(ctx, o)
 	if err != nil {
 		return err
 	}
 	if newPassphrase {
-		list = append(list, hsm.Difference{Change: "give the signer a new passphrase"})
+		list = append(list, hsmadmin.Difference{Change: "give the signer a new passphrase"})
 	}
 	if len(list) == 0 {
 		a.Printf("Nothing to do: the HSM matches the configuration.")
@@ -134,7 +134,7 @@ func (a *app) printHSMPlan(ctx context.Context, d *hsm.Device, o hsm.SetupOption
 			a.Printf("Would %s.", difference.Change)
 		}
 	}
-	return hsm.Unfixed(list)
+	return hsmadmin.Unfixed(list)
 }
 
 func (a *app) hsmUnlockCommand() *cobra.Command {
@@ -148,7 +148,7 @@ that you do not pass as a flag.`,
 		Example: `  reprosign hsm unlock --share first.share --share third.share`,
 		Args:    cobra.NoArgs,
 		RunE: a.runE(func(ctx context.Context, _ []string) error {
-			return a.withHSM(f, func(d *hsm.Device) error {
+			return a.withHSM(f, func(d *hsmadmin.Device) error {
 				err := d.Unlock(ctx)
 				if err == nil {
 					a.Printf("The HSM is operational.")
@@ -179,7 +179,7 @@ After an interruption, run it again with the same shares. It remembers the new h
 		Example: `  reprosign hsm rotate --share first.share --share third.share --holder first --holder third --holder fourth=fourth.pub`,
 		Args:    cobra.NoArgs,
 		RunE: a.runE(func(ctx context.Context, _ []string) error {
-			return a.withHSM(f, func(d *hsm.Device) error { return d.Rotate(ctx) })
+			return a.withHSM(f, func(d *hsmadmin.Device) error { return d.Rotate(ctx) })
 		}),
 	}
 	f.define(cmd)
@@ -192,7 +192,7 @@ After an interruption, run it again with the same shares. It remembers the new h
 type hsmCheckDocument struct {
 	Schema string `json:"schema"`
 	OK     bool   `json:"ok"`
-	hsm.Report
+	hsmadmin.Report
 }
 
 func (a *app) hsmCheckCommand() *cobra.Command {
@@ -214,7 +214,7 @@ and 5 if the HSM is unavailable.`,
   reprosign hsm check --share first.share --share third.share -o json`,
 		Args: cobra.NoArgs,
 		RunE: a.runE(func(ctx context.Context, _ []string) error {
-			return a.withHSM(f, func(d *hsm.Device) error {
+			return a.withHSM(f, func(d *hsmadmin.Device) error {
 				report, err := d.Check(ctx, asAdmin || d.HasAdmin())
 				if err != nil {
 					return err
@@ -232,7 +232,7 @@ and 5 if the HSM is unavailable.`,
 
 // printHSMReport prints report in the format output. If it contains a warning or worse,
 // printHSMReport returns an error that carries the exit status.
-func (a *app) printHSMReport(report hsm.Report, output string) error {
+func (a *app) printHSMReport(report hsmadmin.Report, output string) error {
 	worst := health.Worst(report.Findings)
 	if output == "json" {
 		if err := a.PrintJSON(hsmCheckDocument{"reprosign/hsm-check/v1", !worst.AtLeast(health.Warning), report}); err != nil {

@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/cmd/internal/hsm"
 	"github.com/reprosign/reprosign/internal/keys/hsmbackup"
+	"github.com/reprosign/reprosign/signer/nethsm/hsmadmin"
 )
 
 func (a *app) hsmBackupCommand() *cobra.Command {
 	var f signerFlags
-	var o hsm.BackupOptions
+	var o hsmadmin.BackupOptions
 	cmd := &cobra.Command{
 		Use:   "backup",
 		Short: "Store an encrypted backup of the NetHSM",
@@ -28,7 +28,7 @@ changes the device ends with a backup too; --keep does not delete those.`,
 		Example: `  reprosign hsm backup`,
 		Args:    cobra.NoArgs,
 		RunE: a.runE(func(ctx context.Context, _ []string) error {
-			return a.withHSM(f, func(d *hsm.Device) error {
+			return a.withHSM(f, func(d *hsmadmin.Device) error {
 				stored, err := d.Backup(ctx, o)
 				if err == nil {
 					a.Printf("%s", stored.File)
@@ -45,7 +45,7 @@ changes the device ends with a backup too; --keep does not delete those.`,
 
 func (a *app) hsmRestoreCommand() *cobra.Command {
 	var f signerFlags
-	var o hsm.RestoreOptions
+	var o hsmadmin.RestoreOptions
 	var rehearse bool
 	cmd := &cobra.Command{
 		Use:   "restore [FILE]",
@@ -63,7 +63,7 @@ current device.`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.runE(func(ctx context.Context, args []string) error {
 			o.File = optionalArg(args, 0)
-			return a.withHSM(f, func(d *hsm.Device) (err error) {
+			return a.withHSM(f, func(d *hsmadmin.Device) (err error) {
 				if strings.HasPrefix(o.URL, "https:") { // a new device has a different TLS certificate
 					if o.Trust, err = (netHSM{app: a}).Trust(ctx, o.URL, o.Trust); err != nil {
 						return err
@@ -92,7 +92,7 @@ current device.`,
 	return cmd
 }
 
-func (a *app) rehearseHSMRestore(ctx context.Context, d *hsm.Device, o hsm.RestoreOptions) error {
+func (a *app) rehearseHSMRestore(ctx context.Context, d *hsmadmin.Device, o hsmadmin.RestoreOptions) error {
 	r, err := d.Rehearse(ctx, o)
 	if err == nil {
 		a.PrintStep("ok", fmt.Sprintf("%s can be restored; these keys in it match their certificates: %s", r.File, cmp.Or(strings.Join(r.Keys, ", "), "none")))
@@ -100,7 +100,7 @@ func (a *app) rehearseHSMRestore(ctx context.Context, d *hsm.Device, o hsm.Resto
 	return err
 }
 
-func (a *app) explainHSMRestore(r hsm.Restored, d *hsm.Device, dryRun bool) {
+func (a *app) explainHSMRestore(r hsmadmin.Restored, d *hsmadmin.Device, dryRun bool) {
 	b, device := r.Backup, d.Settings.NetHSM
 	what := r.File
 	if !b.Time.IsZero() {

@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/purl"
-	"github.com/reprosign/reprosign/internal/publisher/importer"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/release/importer"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 // importDocument is the JSON output of reprosign import.
@@ -77,7 +77,7 @@ submit --wait does.`,
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.sourceCheckFlag(cmd)
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
-	program.Require(cmd, "suite")
+	daemon.Require(cmd, "suite")
 	return cmd
 }
 

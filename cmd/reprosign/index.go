@@ -12,12 +12,12 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/admin"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/offer"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -112,7 +112,7 @@ type indexDocument struct {
 	UncomparedFiles []string         `json:"uncompared_files,omitzero"`
 	Written         []string         `json:"written,omitzero"`  // files written, if the index was signed
 	Unlisted        []string         `json:"unlisted,omitzero"` // package files that publish removed from the index
-	Changes         []offer.Update   `json:"changes,omitzero"`  // changes by publish that clients will see
+	Changes         []history.Update `json:"changes,omitzero"`  // changes by publish that clients will see
 }
 
 func (a *app) indexCheckCommand() *cobra.Command {
@@ -236,7 +236,7 @@ func (a *app) printVerdict(r *signindex.Result) {
 	}
 }
 
-func (a *app) printChanges(changes []offer.Update) {
+func (a *app) printChanges(changes []history.Update) {
 	// A nil slice means that the changes are unknown, and an empty slice that there are
 	// none.
 	if changes != nil && len(changes) == 0 {
@@ -250,7 +250,7 @@ func (a *app) printChanges(changes []offer.Update) {
 func (a *app) printUnlisted(files ...string) {
 	names := make([]string, len(files))
 	for i, file := range files {
-		names[i] = words.Plain(rpmname.Abbreviate(file))
+		names[i] = words.Plain(pkgname.AbbreviateRPMPath(file))
 	}
 	a.PrintStep("unlisted", strings.Join(names, ", "))
 }
@@ -309,7 +309,7 @@ If packages are not decided yet, the command fails with exit status 3. With --wa
 func (a *app) indexExemptCommand() *cobra.Command {
 	var f approvalFlags
 	var until string
-	var names admin.Names
+	var names statement.Names
 	cmd := &cobra.Command{
 		Use:   "exempt ((FILE|SHA256… | --package NAME… | --packages-from FILE) --until DATE --reason TEXT | APPROVAL) --key KEY…",
 		Short: "Allow packages without a decision in indexes for some time; requires the admins",
@@ -342,7 +342,7 @@ reprosign countersign, or with this command. With the last required signature, i
 			if err := a.adoptSettings(f.keys); err != nil {
 				return err
 			}
-			var approval *admin.Approval
+			var approval *statement.Approval
 			var listable []string
 			// The exemption is either for files, which the arguments identify, or for all
 			// versions of the packages in names.
@@ -369,7 +369,7 @@ reprosign countersign, or with this command. With the last required signature, i
 // explainExemption prints the effect of an accepted exemption, the admins' temporary
 // permission for indexes to list packages without a decision. listable names the exempted
 // files that are not withdrawn.
-func (a *app) explainExemption(approval *admin.Approval, listable []string) {
+func (a *app) explainExemption(approval *statement.Approval, listable []string) {
 	until := approval.Until
 	if x := approval.Names; x != nil {
 		listable = []string{fmt.Sprintf("all versions of %s of suite %s", words.Count(len(x.Packages), "package"), x.Suite)}

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/console"
-	"github.com/reprosign/reprosign/internal/base/prompt"
+	"github.com/reprosign/reprosign/internal/admin/setup"
+	"github.com/reprosign/reprosign/internal/base/input"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 func (a *app) initCommand() *cobra.Command {
@@ -174,7 +174,7 @@ func (a *app) installer(f hsmFlags) setup.Installer {
 		},
 	}
 	if a.interactive() {
-		i.Ask = prompt.Line
+		i.Ask = input.AskLine
 	}
 	return i
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 )
 
 // explainInstallation prints the result of init, the next commands to run, and the

@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/installed"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // installedDocument is the JSON output of reprosign installed.
@@ -135,7 +135,7 @@ func (a *app) printInstalled(r installed.Report, output string) error {
 		}
 	}
 	parts := []string{words.Count(r.Installed, "package") + " installed: " + strings.Join(totals, ", ")}
-	for _, c := range []standing.Comparison{standing.BuiltOnce, standing.NotReproduced} {
+	for _, c := range []pkgstatus.Comparison{pkgstatus.BuiltOnce, pkgstatus.NotReproduced} {
 		if n := r.Comparisons[c]; n > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", n, comparisonMarks[c]))
 		}
@@ -146,7 +146,7 @@ func (a *app) printInstalled(r installed.Report, output string) error {
 
 // comparisonMarks holds the labels for a signed or decided package on which no two builds
 // agree.
-var comparisonMarks = map[standing.Comparison]string{standing.BuiltOnce: reproduced.BuiltOnce, standing.NotReproduced: "not reproduced"}
+var comparisonMarks = map[pkgstatus.Comparison]string{pkgstatus.BuiltOnce: policy.BuiltOnce, pkgstatus.NotReproduced: "not reproduced"}
 
 func installedLine(p installed.Package) string {
 	line := fmt.Sprintf("%-11s  %s %s %s", p.Status, p.Name, p.Version, p.Architecture)

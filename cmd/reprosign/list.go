@@ -12,12 +12,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/statement"
+	"github.com/reprosign/reprosign/internal/admin/usage"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/operate/mistake"
 )
 
 // releaseStates are the values that --state accepts. See docs/design/states.md for their
@@ -77,7 +77,7 @@ This command prints what the server answers. To verify the evidence, use reprosi
 				return err
 			}
 			if len(keys) > 0 {
-				return a.listDependents(ctx, admin.Reliance{Keys: keys, Suite: filter.Suite, Source: filter.Source, State: string(filter.State)}, since, output)
+				return a.listDependents(ctx, statement.Reliance{Keys: keys, Suite: filter.Suite, Source: filter.Source, State: string(filter.State)}, since, output)
 			}
 			var err error
 			if filter.Since, err = parseSince(since, time.Now()); err != nil {
@@ -156,7 +156,7 @@ func (a *app) listFrom(ctx context.Context, list query.Lister, filter query.Filt
 
 // hintAtSuites prints the suites of the trust file's policy if suite is not among them.
 func (a *app) hintAtSuites(suite string) {
-	serial, suites := mistake.Command{Trust: a.settings.Trust}.Suites()
+	serial, suites := usage.Command{Trust: a.settings.Trust}.Suites()
 	if len(suites) > 0 && !slices.Contains(suites, suite) {
 		a.Notef("policy %d has these suites: %s", serial, strings.Join(suites, ", "))
 	}
@@ -221,7 +221,7 @@ type itemsDocument struct {
 
 // listDependents implements reprosign list --rests-on. It prints the items that depend on
 // the keys in reliance.
-func (a *app) listDependents(ctx context.Context, reliance admin.Reliance, since, output string) error {
+func (a *app) listDependents(ctx context.Context, reliance statement.Reliance, since, output string) error {
 	// A plain number is the index of a log entry. Anything else is a time or a duration.
 	if entry, err := strconv.ParseInt(since, 10, 64); err == nil && entry >= 0 {
 		reliance.SinceEntry = entry
@@ -253,7 +253,7 @@ func (a *app) hintAtLift(items []bus.Item) {
 	}
 	// WithdrawAs returns false for a withdrawal, but its digest is the argument for
 	// withdraw lift.
-	newest, _ := admin.WithdrawAs(liftable[0])
+	newest, _ := statement.WithdrawAs(liftable[0])
 	a.Hintf("a withdrawal stays in force even if its key is declared stolen; the admins lift each withdrawal that a thief has signed, such as the newest of %s with `%s`",
 		words.Count(len(liftable), "withdrawal"), a.invocation().Here("withdraw", "lift", newest.String(), "--reason", "withdrawn by a thief", "--key", "KEY"))
 }
@@ -266,7 +266,7 @@ func (a *app) printItems(items []bus.Item, output string) error {
 	}
 	omittedIndexes := 0
 	for _, item := range items {
-		id, withdrawable := admin.WithdrawAs(item)
+		id, withdrawable := statement.WithdrawAs(item)
 		switch {
 		case output == "text":
 			entry := "-"

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/logwatch"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -141,7 +141,7 @@ func (a *app) logMonitorCommand() *cobra.Command {
 	var once bool
 	var output string
 	defaults := logwatch.DefaultMonitor()
-	cmd := program.Command(environOf(a, defaults), "monitor [URL|DIR ...]", "Watch evidence logs and raise alarms", defaults,
+	cmd := daemon.Command(environOf(a, defaults), "monitor [URL|DIR ...]", "Watch evidence logs and raise alarms", defaults,
 		func(ctx context.Context, s settings.Monitor) error {
 			// The command line has been parsed, so later errors are not syntax errors.
 			a.argsParsed = true

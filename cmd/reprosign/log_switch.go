@@ -13,11 +13,11 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/logkey"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/logkey"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -87,7 +87,7 @@ enough of them have cosigned.`,
 	cmd.MarkFlagsMutuallyExclusive("wait", "at-once")
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, busSettings...)
-	program.Require(cmd, "policy", "next", "dir")
+	daemon.Require(cmd, "policy", "next", "dir")
 	return cmd
 }
 
@@ -206,7 +206,7 @@ func (a *app) nextLogPolicyCommand(makePolicy nextLogPolicy, cmd cobra.Command) 
 	cmd.Flags().StringVar(&out, "out", "", "file for the next policy (default standard output)")
 	cmd.Flags().BoolVar(&force, "force", false, "replace the file if it exists")
 	console.OutputFlag(&cmd, &output, "yaml", "json")
-	program.Require(&cmd, "policy", "key")
+	daemon.Require(&cmd, "policy", "key")
 	return &cmd
 }
 

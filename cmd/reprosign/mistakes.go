@@ -1,6 +1,6 @@
 package main
 
-// This file passes the command line to package mistake, which adds advice to the errors of
+// This file passes the command line to package usage, which adds advice to the errors of
 // all commands.
 
 import (
@@ -13,15 +13,15 @@ import (
 
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/cmd/internal/verifycmd"
+	"github.com/reprosign/reprosign/internal/admin/setup"
+	"github.com/reprosign/reprosign/internal/admin/usage"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/operate/mistake"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // describeCommand describes the command line of cmd, and the settings loaded so far, for
-// package mistake.
-func (a *app) describeCommand(cmd *cobra.Command) mistake.Command {
-	c := mistake.Command{
+// package usage.
+func (a *app) describeCommand(cmd *cobra.Command) usage.Command {
+	c := usage.Command{
 		Path: cmd.CommandPath(), Args: cmd.Flags().Args(), Flags: map[string]string{},
 		Trust: a.settings.Trust, Downloaded: a.downloaded.Load(), Owner: a.keyOwner(),
 	}
@@ -50,7 +50,7 @@ func (a *app) explainMistake(cmd *cobra.Command, line []string, err error) error
 	// verifies files needs no configuration.
 	usesBus := cmd.Flags().Lookup("nats-url") != nil
 	if errors.Is(err, verifycmd.ErrNoTrust) && usesBus && a.isUnconfigured() {
-		return mistake.NoConfiguration("no trust file", "--trust FILE")
+		return usage.NoConfiguration("no trust file", "--trust FILE")
 	}
 	return c.Explain(err)
 }
@@ -98,7 +98,7 @@ func (a *app) isUnconfigured() bool {
 // to be stopped.
 func (a *app) startAdvice() string {
 	file, _ := a.configFile() // an error here would already have ended the command
-	dir := mistake.StoppedInstallation(file)
+	dir := usage.StoppedInstallation(file)
 	if dir == "" {
 		return ""
 	}

@@ -11,14 +11,14 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/policydiff"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/service/program"
-	"github.com/reprosign/reprosign/internal/status/policydiff"
+	"github.com/reprosign/reprosign/internal/service/daemon"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 func (a *app) policyCommand() *cobra.Command {
@@ -158,7 +158,7 @@ that are valid but unwise are shown as warnings. They do not change the exit sta
   reprosign policy check policy-2.json --previous policy-1.json`,
 		Args: cobra.ExactArgs(1),
 		RunE: a.runE(func(_ context.Context, args []string) error {
-			c, err := policyedit.Check(args[0], previous, backends.Names(), attest.At(time.Now()))
+			c, err := policyedit.Check(args[0], previous, backend.Names(), attest.At(time.Now()))
 			if err != nil {
 				return err
 			}
@@ -272,7 +272,7 @@ explains the whole policy there. It asks before it signs a policy that may permi
 	cmd.Flags().StringVar(&s.out, "out", "", "file for the signed policy (default standard output)")
 	cmd.Flags().BoolVar(&s.force, "force", false, "replace the file if it exists")
 	dryRunFlag(cmd, &s.dryRun)
-	program.Require(cmd, "key")
+	daemon.Require(cmd, "key")
 	return cmd
 }
 
@@ -291,7 +291,7 @@ type policySigning struct {
 // to options.out, or to standard output if that is empty. It does not submit the policy. A
 // dry run ends after the keys are loaded.
 func (a *app) signPolicy(ctx context.Context, file string, options policySigning) error {
-	checked, err := policyedit.Check(file, options.previous, backends.Names(), attest.At(time.Now()))
+	checked, err := policyedit.Check(file, options.previous, backend.Names(), attest.At(time.Now()))
 	if err != nil {
 		return err
 	}

@@ -11,11 +11,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/policydiff"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/process"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // editFlags holds the flags of policy edit that describe changes. If the user gives none of

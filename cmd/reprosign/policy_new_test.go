@@ -11,7 +11,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/pure/level"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -52,7 +51,7 @@ func TestNewPolicyWithAllKeysIsValid(t *testing.T) {
 		testkit.Check(t, err)
 		suite, err := p.Suite("testing")
 		testkit.Check(t, err)
-		if l := level.Of(&p); l.Unisolated != insecure {
+		if l := policy.LevelOf(&p); l.Unisolated != insecure {
 			t.Errorf("with insecure %t, the policy is described as %q", insecure, l)
 		}
 		if !suite.SettleFromQuorum {

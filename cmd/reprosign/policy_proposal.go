@@ -15,12 +15,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 // proposalFlags are the flags of the commands that propose the next policy, such as policy
@@ -321,8 +320,8 @@ func (a *app) hintConsequences(f proposalFlags, before policy.Policy, r policyed
 }
 
 // invocation returns an Invocation that builds command lines with the current --config.
-func (a *app) invocation() invocation.Invocation {
-	return invocation.Invocation{Config: pathArgument(a.config)}
+func (a *app) invocation() words.Invocation {
+	return words.Invocation{Config: pathArgument(a.config)}
 }
 
 // commandPrefix returns the start of a reprosign command line that the user should run on

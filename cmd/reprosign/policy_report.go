@@ -9,10 +9,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/policydiff"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/pure/level"
-	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // explainChanges writes to w how the policy after differs from before. If everyField is
@@ -39,14 +38,14 @@ func (a *app) explainChanges(w io.Writer, before, after policy.Policy, everyFiel
 	}
 	switch {
 	case before.Insecure && after.Insecure:
-		fmt.Fprintf(w, "The policy keeps the mark insecure: %v.\n", level.Of(&after))
+		fmt.Fprintf(w, "The policy keeps the mark insecure: %v.\n", policy.LevelOf(&after))
 		if after.Admins.Threshold == 1 && len(after.Admins.Keys) == 2 {
 			a.Hintf("--admin-threshold 2 requires both admins; if one of them then loses the key, the policy cannot be renewed")
 		}
 	case before.Insecure:
 		fmt.Fprintln(w, "Once this policy is in force, the mark insecure is gone.")
 	case after.Insecure:
-		a.Warnf("the policy becomes insecure, and all results under it say so: %v", level.Of(&after))
+		a.Warnf("the policy becomes insecure, and all results under it say so: %v", policy.LevelOf(&after))
 	}
 }
 

@@ -7,11 +7,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/policydiff"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/owntrust"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/status/policydiff"
 )
 
 // trustTimeout limits requests that are made only to update the trust file, which contains
@@ -23,13 +23,13 @@ const trustTimeout = 5 * time.Second
 // nil. To advance means to replace the file's policy by a newer one that this admin has
 // reviewed and the coordinator has accepted. A file named with --trust or $REPROSIGN_TRUST
 // never advances.
-func (a *app) ownTrust() *owntrust.File {
+func (a *app) ownTrust() *setup.OwnTrust {
 	isFlag := a.settingFlags != nil && a.settingFlags.Changed("trust")
 	if isFlag || a.getenv("REPROSIGN_TRUST") != "" {
 		return nil
 	}
 	settings, _ := a.configFile() // loadSettings has already reported any error
-	return owntrust.Open(settings, a.settings.Trust)
+	return setup.OpenOwnTrust(settings, a.settings.Trust)
 }
 
 // reviewForOwnTrust sets the callbacks of p so that the admin's review of the next policy
@@ -53,7 +53,7 @@ func (a *app) reviewForOwnTrust(p *policyedit.Proposal) {
 
 // explainMissedChanges shows what current permits beyond the policy in the admin's trust file. The
 // admin may never have seen these changes, and the file will advance past them.
-func (a *app) explainMissedChanges(own *owntrust.File, current policy.Policy) {
+func (a *app) explainMissedChanges(own *setup.OwnTrust, current policy.Policy) {
 	if own.Pinned.Serial >= current.Serial {
 		return
 	}
@@ -70,7 +70,7 @@ func (a *app) explainMissedChanges(own *owntrust.File, current policy.Policy) {
 // nil unless the admin has reviewed a policy to which the trust file has yet to advance. It
 // ignores errors, because the next command retries.
 func (a *app) policiesForTrust(ctx context.Context, conn *bus.Conn) []*attest.Envelope {
-	if !owntrust.HasReview(a.settings.Trust) {
+	if !setup.HasTrustReview(a.settings.Trust) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, trustTimeout)

@@ -7,14 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/cmd/internal/backends"
+	"github.com/reprosign/reprosign/internal/admin/usage"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/operate/mistake"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/release/submit"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 // longWait is the timeout that a negative --timeout stands for.
@@ -26,7 +26,7 @@ func (a *app) newPublisher() (*submit.Client, error) {
 		return nil, failure.Usagef("role is %q; only publishers submit", a.settings.Role)
 	}
 	if a.settings.Key == "" && a.isUnconfigured() {
-		return nil, mistake.NoConfiguration("no publisher key", "--key FILE and the flags of the bus")
+		return nil, usage.NoConfiguration("no publisher key", "--key FILE and the flags of the bus")
 	}
 	if a.settings.Key == "" {
 		return nil, failure.Usagef("no publisher key; pass --key FILE or put it into the configuration file")
@@ -47,7 +47,7 @@ func (a *app) newPublisher() (*submit.Client, error) {
 func (a *app) newClient() *submit.Client {
 	return &submit.Client{
 		Client:      &publisher.Client{Name: a.settings.Name, Invocation: a.invocation(), Progress: a.showProgress()},
-		CheckRecipe: backends.Check, WatchWork: a.display != nil, Agents: new(query.MissingAgents),
+		CheckRecipe: backend.CheckRecipe, WatchWork: a.display != nil, Agents: new(query.MissingAgents),
 	}
 }
 

@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/cmd/internal/console"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/source/recipe"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 func (a *app) recipeCommand() *cobra.Command {
@@ -26,7 +26,7 @@ lists, with SHA-256 and size. Rebuilders download them from the directory --url-
 		Example: `  reprosign recipe debian hello_2.10-3.dsc --url-base https://deb.example.org/pool/h/hello >hello.json`,
 		Args:    cobra.ExactArgs(1),
 		RunE: a.runE(func(_ context.Context, args []string) error {
-			r, err := recipe.Debian(args[0], o, backends.Check)
+			r, err := recipe.Debian(args[0], o, backend.CheckRecipe)
 			if err != nil {
 				return err
 			}
@@ -34,7 +34,7 @@ lists, with SHA-256 and size. Rebuilders download them from the directory --url-
 		}),
 	}
 	debianFlags(cmd, &o, "required")
-	program.Require(cmd, "url-base")
+	daemon.Require(cmd, "url-base")
 	return cmd
 }
 
@@ -51,7 +51,7 @@ proxies serve it. Name that file with --zip, or name a file with the output of g
 		RunE: a.runE(func(_ context.Context, args []string) error {
 			m.Path, m.Version, _ = strings.Cut(args[0], "@")
 			m.Packages = args[1:]
-			r, err := recipe.Golang(m, backends.Check)
+			r, err := recipe.Golang(m, backend.CheckRecipe)
 			if err != nil {
 				return err
 			}

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/cmd/internal/backends"
 	"github.com/reprosign/reprosign/internal/source/recipe"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 func TestRecipesInTheDocumentationAreComplete(t *testing.T) {
@@ -19,7 +19,7 @@ func TestRecipesInTheDocumentationAreComplete(t *testing.T) {
 	for _, block := range regexp.MustCompile("(?s)```yaml recipe\n(.*?)```").FindAllSubmatch(page, -1) {
 		r, err := recipe.Parse(block[1])
 		if err == nil {
-			err = backends.Check(attest.Request{Source: "hello", Version: "v1.2.3", Architecture: "amd64", Recipe: r})
+			err = backend.CheckRecipe(attest.Request{Source: "hello", Version: "v1.2.3", Architecture: "amd64", Recipe: r})
 		}
 		if err != nil {
 			t.Errorf("%v\n%s", err, block[1])

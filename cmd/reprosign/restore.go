@@ -10,12 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/backup"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/operate/backup"
-	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/pure/witnesscount"
 )
 
 func (a *app) restoreCommand() *cobra.Command {
@@ -258,7 +258,7 @@ func (a *app) explainRestore(r backup.Restored, dryRun bool) error {
 	a.PrintStep("ok", fmt.Sprintf("policy %d, in %s, ends that log and continues its entries in %s", r.Next.Serial, r.Next.File, r.Next.Log.Origin))
 	a.Hintf("never start a copy of the installation from before this restore")
 	if witnesses := r.Next.Witnesses; !witnesses.IsZero() {
-		needed := witnesscount.ToStart(len(witnesses.Keys), witnesses.Quorum)
+		needed := policy.WitnessesToStart(len(witnesses.Keys), witnesses.Quorum)
 		a.Warnf("nothing is signed until %d of the witnesses (%s) know the next log: send them %s; each runs reprosign join policy.json (with its --dir, if any) and restarts, or replaces the old key in logs by %s",
 			needed, strings.Join(witnesses.Names(), ", "), shellPath(r.PolicyFile()), r.Next.Log.Key)
 	}

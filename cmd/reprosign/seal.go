@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 func (a *app) sealCommand() *cobra.Command {
@@ -67,7 +67,7 @@ An existing file is never replaced, and FILE is not deleted.`,
 	holders.define(cmd)
 	cmd.Flags().StringVar(&out, "out", "", "sealed `file` to write")
 	cmd.Flags().StringVar(&label, "label", "", "one line that tells holders what the content is; it is not encrypted (default: the name of the sealed file)")
-	program.Require(cmd, "out")
+	daemon.Require(cmd, "out")
 	return cmd
 }
 

@@ -16,12 +16,12 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/setup"
+	"github.com/reprosign/reprosign/internal/admin/usage"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/proxy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/mistake"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
@@ -133,7 +133,7 @@ func (a *app) getenv(name string) string {
 func (a *app) connect(ctx context.Context) (*bus.Conn, error) {
 	s := a.settings
 	if a.isUnconfigured() {
-		return nil, mistake.NoConfiguration("no bus to connect to", "--name, --nats-url and --nats-seed")
+		return nil, usage.NoConfiguration("no bus to connect to", "--name, --nats-url and --nats-seed")
 	}
 	var missing []error
 	for _, setting := range [][2]string{{"name", s.Name}, {"nats-url", s.NATS.URL}, {"nats-seed", s.NATS.Seed}} {

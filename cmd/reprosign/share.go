@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 // shareCommand returns the commands for sealed files. A sealed file is encrypted with a key
@@ -70,7 +70,7 @@ The command says which file the share opens. Compare the fingerprint with the on
 	cmd.Flags().StringVar(&to, "to", "", "public `key` of age or SSH to which the share is encrypted")
 	key.define(cmd)
 	out.define(cmd)
-	program.Require(cmd, "identity")
+	daemon.Require(cmd, "identity")
 	return cmd
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/prompt"
+	"github.com/reprosign/reprosign/internal/base/input"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
 )
 
@@ -29,7 +29,7 @@ func (a *app) shares(f shareFlags) sealed.Shares {
 	shares := sealed.Shares{Files: f.files, Warn: a.Warnf}
 	shares.Opened = func(file *sealed.File) { a.Say("ok", "opened "+describeSealed(file)) }
 	if a.interactive() {
-		shares.Ask = prompt.Secret
+		shares.Ask = input.AskSecret
 	}
 	return shares
 }

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/cmd/internal/hsm"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/internal/operate/setup"
+	"github.com/reprosign/reprosign/signer/nethsm/hsmadmin"
 )
 
 func (a *app) signerCommand() *cobra.Command {
@@ -67,8 +67,8 @@ Run it again after an interruption, with the same passphrases: it continues.`,
 		Example: `  reprosign signer prepare`,
 		Args:    cobra.NoArgs,
 		RunE: a.runE(func(ctx context.Context, _ []string) error {
-			return a.withHSM(f, func(d *hsm.Device) error {
-				err := d.Setup(ctx, hsm.SetupOptions{UsersOnly: true})
+			return a.withHSM(f, func(d *hsmadmin.Device) error {
+				err := d.Setup(ctx, hsmadmin.SetupOptions{UsersOnly: true})
 				if err == nil {
 					a.Donef("the HSM is ready")
 					a.Hintf("to create a signing key, run `reprosign signer add-key`")

@@ -8,9 +8,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/sshagent"
 	"github.com/reprosign/reprosign/internal/base/sshagent/sshagenttest"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 )
 
 func TestAnOpenSSHPublicKeySelectsTheKeyInTheAgent(t *testing.T) {

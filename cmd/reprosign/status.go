@@ -15,7 +15,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
 // These texts explain the argument RELEASE at the end of a command's help. exactReleaseHelp
@@ -172,7 +171,7 @@ func (a *app) printLimits(release *query.Release) {
 		}
 	}
 	if release.BuiltOnce != nil {
-		a.Printf("  %s: %s", reproduced.BuiltOnce, strings.Join(release.BuiltOnce, ", "))
+		a.Printf("  %s: %s", policy.BuiltOnce, strings.Join(release.BuiltOnce, ", "))
 	}
 }
 

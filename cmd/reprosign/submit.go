@@ -12,11 +12,11 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/setup"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/operate/setup"
 	"github.com/reprosign/reprosign/internal/release/submit"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/source/recipe"
@@ -277,7 +277,7 @@ func (a *app) noteSeparateBus() {
 // prints the coordinator's health warnings, except those that the new policy may make
 // obsolete. After the submission, it prints the warnings about the new policy and about the
 // certificates that are still in use.
-func (a *app) sendPolicy(ctx context.Context, client admin.Client, file string) (*policy.Version, []*attest.Envelope, error) {
+func (a *app) sendPolicy(ctx context.Context, client statement.Client, file string) (*policy.Version, []*attest.Envelope, error) {
 	var certificateFindings []health.Finding
 	var earlier []*attest.Envelope
 	client.Connect = func(ctx context.Context) (*bus.Conn, error) {

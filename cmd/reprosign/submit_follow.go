@@ -12,12 +12,12 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/invocation"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/publisher/importer"
+	"github.com/reprosign/reprosign/internal/release/backlog"
+	"github.com/reprosign/reprosign/internal/release/importer"
 	"github.com/reprosign/reprosign/internal/release/submit"
-	"github.com/reprosign/reprosign/internal/status/backlog"
 )
 
 // submitFlags holds the options of commands that submit a request, and then wait for the
@@ -130,7 +130,7 @@ func (a *app) followSubmitted(ctx context.Context, c *submit.Client, batch submi
 // release of a .dsc ended in conflict because the publisher's own files (its claim) differ
 // from the rebuilders' files, it instead returns an error that advises building the package
 // as the rebuilders do, and submitting it again.
-func (s *submitFlags) adviseCleanBuild(inv invocation.Invocation, r submit.WaitResult) error {
+func (s *submitFlags) adviseCleanBuild(inv words.Invocation, r submit.WaitResult) error {
 	release := r.Release
 	if s.dsc == "" || release == nil || release.State != bus.StateConflict || release.Code.Kind != policy.ReasonClaimDiffers {
 		return r.Err

@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/doctor"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/input"
 	"github.com/reprosign/reprosign/internal/base/process"
-	"github.com/reprosign/reprosign/internal/base/prompt"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/operate/doctor"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
@@ -49,14 +49,14 @@ func (a *app) interactive() bool {
 // confirm asks a yes/no question at the terminal, and reports whether the answer is yes.
 // defaultAnswer, "yes" or "no", applies if the user only presses Enter.
 func confirm(ctx context.Context, question, defaultAnswer string) (bool, error) {
-	answer, err := prompt.Line(ctx, fmt.Sprintf("%s [%s]", question, defaultAnswer))
+	answer, err := input.AskLine(ctx, fmt.Sprintf("%s [%s]", question, defaultAnswer))
 	answer = cmp.Or(answer, defaultAnswer)
 	return err == nil && (answer == "yes" || answer == "y"), err
 }
 
 // readPassphrase reads a passphrase from file, the value of the named flag. If file is
 // empty, it prompts with question at the terminal, and asks for a repetition if isNew is
-// true. The result is raw text for package secrettext to interpret.
+// true. The result is raw text for package input to interpret.
 func readPassphrase(ctx context.Context, file, flag, question string, isNew bool) ([]byte, error) {
 	if file != "" {
 		if err := config.CheckSecretFlag(strings.TrimPrefix(flag, "--"), file); err != nil {
@@ -64,14 +64,14 @@ func readPassphrase(ctx context.Context, file, flag, question string, isNew bool
 		}
 		return config.ReadPassphraseFile(file)
 	}
-	text, err := prompt.Secret(ctx, question)
-	if errors.Is(err, prompt.ErrNoTerminal) {
+	text, err := input.AskSecret(ctx, question)
+	if errors.Is(err, input.ErrNoTerminal) {
 		return nil, failure.Usagef("%s is required, and there is no terminal to prompt for it; name a file of mode 0600 with %s", question, flag)
 	}
 	if err != nil || !isNew {
 		return text, err
 	}
-	again, err := prompt.Secret(ctx, "The same again")
+	again, err := input.AskSecret(ctx, "The same again")
 	if err == nil && !bytes.Equal(text, again) {
 		err = errors.New("the two passphrases differ")
 	}

@@ -14,17 +14,17 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/admin/installpage"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/enrol"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/operate/installpage"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/publisher/remote"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/repo/remote"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/source/scaffold"
 )
 
@@ -71,7 +71,7 @@ file.`,
 	}
 	cmd.Flags().StringArrayVar(&witnesses, "witness", nil, "verifier key and operator of a witness; may be given several times")
 	cmd.Flags().IntVar(&quorum, "witness-quorum", 0, "number of witnesses that must have cosigned the log")
-	program.Require(cmd, "witness", "witness-quorum")
+	daemon.Require(cmd, "witness", "witness-quorum")
 	return cmd
 }
 

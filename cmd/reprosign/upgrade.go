@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprosign/reprosign/internal/operate/pgserver"
-	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/admin/pgexternal"
+	"github.com/reprosign/reprosign/internal/admin/setup"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 func (a *app) upgradeCommand() *cobra.Command {
@@ -26,7 +26,7 @@ that has the new programs and reaches the server. Coordinators and dashboards th
 it again changes nothing.`,
 		Example: `  reprosign upgrade
   reprosign upgrade --database admin.dsn`,
-		Args: program.NoArguments,
+		Args: daemon.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := checkSecretFiles(cmd); err != nil {
 				return err
@@ -43,7 +43,7 @@ it again changes nothing.`,
 }
 
 func (a *app) upgradeDatabase(ctx context.Context, file string) error {
-	admin, err := pgserver.ReadAdmin(file)
+	admin, err := pgexternal.ReadAdmin(file)
 	if err != nil {
 		return err
 	}

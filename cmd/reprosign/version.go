@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/cmd/internal/console"
-	"github.com/reprosign/reprosign/internal/service/program/about"
+	"github.com/reprosign/reprosign/internal/service/about"
 )
 
 // versionDocument is the JSON output of reprosign version. Modified is true if the program

@@ -11,16 +11,16 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/pure/level"
+	"github.com/reprosign/reprosign/internal/release/reason"
 	"github.com/reprosign/reprosign/internal/release/submit"
-	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // retryAfter is the retry delay, in seconds, that the JSON output suggests after a timeout.
@@ -113,7 +113,7 @@ func (a *app) printWait(results []submit.WaitResult) {
 		if !isDescribed && r.Report != nil {
 			a.printVotes(r)
 		}
-		fresh := slices.DeleteFunc(level.Shorten(r.Caveats()), func(c string) bool { return slices.Contains(printed, c) })
+		fresh := slices.DeleteFunc(policy.ShortenLevel(r.Caveats()), func(c string) bool { return slices.Contains(printed, c) })
 		a.printCaveats(fresh)
 		printedCaveats[id] = append(printed, fresh...)
 	}
@@ -146,7 +146,7 @@ func (a *app) printVotes(r submit.WaitResult) {
 // insecure setup is printed as a note.
 func (a *app) printCaveats(caveats []string) {
 	for _, c := range caveats {
-		if level.Describes(c) {
+		if policy.DescribesLevel(c) {
 			a.PrintStep("note", c)
 		} else {
 			a.Warnf("%s", c)

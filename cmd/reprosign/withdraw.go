@@ -8,13 +8,13 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/cmd/internal/console"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 )
 
 func (a *app) withdrawCommand() *cobra.Command {
-	var request admin.Withdrawal
+	var request statement.Withdrawal
 	var output string
 	var yes bool
 	cmd := &cobra.Command{
@@ -79,7 +79,7 @@ Without --by, the command looks up the key's name in the policy of --trust and i
 	cmd.Flags().BoolVar(&yes, "yes", false, "stop other releases without asking; without a terminal, the command never asks")
 	console.OutputFlag(cmd, &output, "text", "json")
 	a.addSettingFlags(cmd, append(busSettings, "key", "trust")...)
-	program.Require(cmd, "reason", "as")
+	daemon.Require(cmd, "reason", "as")
 	console.Complete(cmd, "as", string(attest.RoleAdmin), string(attest.RolePublisher))
 	cmd.AddCommand(a.liftCommand())
 	return cmd
@@ -99,7 +99,7 @@ type withdrawDocument struct {
 
 // printWithdrawn prints the effects of the accepted withdrawal w, the statement with which
 // an admin or a publisher stops a release or a file.
-func (a *app) printWithdrawn(w *admin.Withdrawn) {
+func (a *app) printWithdrawn(w *statement.Withdrawn) {
 	a.Printf("%v", cmp.Or(w.File, w.Release))
 	for _, what := range w.Stopped {
 		a.Notef("stopped: %s", what)
@@ -143,7 +143,7 @@ func (a *app) printWithdrawn(w *admin.Withdrawn) {
 // hintUnpublishing prints staysValid, a sentence about the signatures that the withdrawal
 // does not revoke. If w.Rollback is set, it then prints the command that brings back the
 // package's previous version. Otherwise it prints removalAdvice.
-func (a *app) hintUnpublishing(w *admin.Withdrawn, staysValid, removalAdvice string) {
+func (a *app) hintUnpublishing(w *statement.Withdrawn, staysValid, removalAdvice string) {
 	if w.Rollback == nil {
 		a.Hintf("%s: %s", staysValid, removalAdvice)
 		return

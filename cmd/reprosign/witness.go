@@ -6,13 +6,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprosign/reprosign/internal/client/logwatch"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 func (a *app) witnessCommand() *cobra.Command {
 	defaults := logwatch.DefaultWitness()
-	cmd := program.Command(environOf(a, defaults), "witness", "Cosign the checkpoints of logs", defaults,
+	cmd := daemon.Command(environOf(a, defaults), "witness", "Cosign the checkpoints of logs", defaults,
 		func(ctx context.Context, s settings.Witness) error {
 			a.argsParsed = true
 			return logwatch.RunWitness(ctx, s)
@@ -25,7 +25,7 @@ who run the log. Create the state directory once, with reprosign witness init, a
 	cmd.Example = `  reprosign keygen --role witness --name witness.example.net --out witness.pem
   reprosign witness init --config witness.toml
   reprosign witness --config witness.toml`
-	initCmd := program.Command(environOf(a, defaults), "init", "Create the state directory of a witness with a new key", defaults,
+	initCmd := daemon.Command(environOf(a, defaults), "init", "Create the state directory of a witness with a new key", defaults,
 		func(_ context.Context, s settings.Witness) error {
 			a.argsParsed = true
 			key, err := logwatch.InitWitness(s)

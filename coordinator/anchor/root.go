@@ -10,7 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // Log is a log of a Rekor v2 server. Public logs accept entries for some months. Then a new
@@ -43,7 +43,7 @@ type trustedRoot struct {
 func ParseTrustedRoot(data []byte) ([]Log, error) {
 	var root trustedRoot
 	if err := json.Unmarshal(data, &root); err != nil {
-		return nil, fmt.Errorf("reading trusted root: %w", jsonerror.Plain(err))
+		return nil, fmt.Errorf("reading trusted root: %w", savedtext.PlainJSONError(err))
 	}
 	var logs []Log
 	for _, l := range root.Logs {

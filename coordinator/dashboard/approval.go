@@ -8,9 +8,9 @@ import (
 	"strconv"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
-	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // The states of an approval that pages treat differently.
@@ -65,9 +65,9 @@ type ApprovalPage struct {
 	Schema string `json:"schema"`
 	Approved
 
-	PolicySerial uint64       `json:"policySerial"`
-	Unwitnessed  bool         `json:"unwitnessed"`    // the decision's policy requires too few independent witnesses
-	Level        *level.Level `json:"level,omitzero"` // the safeguards that the policy lacks, if it is marked as insecure
+	PolicySerial uint64        `json:"policySerial"`
+	Unwitnessed  bool          `json:"unwitnessed"`    // the decision's policy requires too few independent witnesses
+	Level        *policy.Level `json:"level,omitzero"` // the safeguards that the policy lacks, if it is marked as insecure
 	// Release is a release that has a file with the same bytes, as [Board.releaseWith]
 	// finds it.
 	Release attest.Digest `json:"release,omitzero"`
@@ -183,7 +183,7 @@ func (b *Board) approval(r *http.Request) (any, error) {
 		return nil, err
 	}
 	page := ApprovalPage{Schema: "reprosign.approval.v1", Approved: a, PolicySerial: p.Serial, Unwitnessed: !p.Witnessed()}
-	page.Level = ifInsecure(p, level.Lacks(p, page.Unwitnessed))
+	page.Level = ifInsecure(p, policy.LevelLacks(p, page.Unwitnessed))
 	page.Release, err = b.releaseWith(r.Context(), a.SHA256)
 	return page, err
 }

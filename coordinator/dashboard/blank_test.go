@@ -7,9 +7,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/release/backlog"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/status/backlog"
-	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // blankReader is the base of readers without a database. It finds nothing for the queries
@@ -44,8 +44,8 @@ func (blankReader) Tries(context.Context, []attest.Digest) (map[attest.Digest][]
 	return map[attest.Digest][]attest.Digest{}, nil
 }
 
-func (blankReader) Reproductions(context.Context, []attest.Digest) (map[attest.Digest]standing.Compared, error) {
-	return map[attest.Digest]standing.Compared{}, nil
+func (blankReader) Reproductions(context.Context, []attest.Digest) (map[attest.Digest]pkgstatus.Compared, error) {
+	return map[attest.Digest]pkgstatus.Compared{}, nil
 }
 
 func (blankReader) Queued(context.Context, backlog.Filter, int) ([]backlog.Request, error) {

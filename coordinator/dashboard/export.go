@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 const (
@@ -101,9 +101,9 @@ func (b *Board) verdicts(ctx context.Context, part []coordinator.PackageView) ([
 	for i, p := range part {
 		v := Verdict{Architecture: p.Architecture, BuildDate: int64(p.Opened), Package: p.Name, Release: p.Suite, Version: p.Version}
 		switch {
-		case comparisons[i] == standing.BuiltOnce:
+		case comparisons[i] == pkgstatus.BuiltOnce:
 			continue
-		case p.Result == coordinator.ResultDiffers, comparisons[i] == standing.NotReproduced:
+		case p.Result == coordinator.ResultDiffers, comparisons[i] == pkgstatus.NotReproduced:
 			v.Status = "unreproducible"
 		case p.Result == coordinator.ResultEqual:
 			v.Status = "reproducible"

@@ -15,8 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/level"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 const (
@@ -32,10 +31,10 @@ const (
 // It counts each package in two ways: by its newest version, and by its published
 // version, which is the one that users get and may be older.
 type Home struct {
-	Schema    string       `json:"schema"`
-	Insecure  bool         `json:"insecure"`       // the newest policy is marked as insecure
-	Level     *level.Level `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
-	Attention []Notice     `json:"attention"`      // problems that need attention
+	Schema    string        `json:"schema"`
+	Insecure  bool          `json:"insecure"`       // the newest policy is marked as insecure
+	Level     *policy.Level `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
+	Attention []Notice      `json:"attention"`      // problems that need attention
 	// the counts of packages by outcome, for each suite
 	Suites   []SuiteShare `json:"suites"`
 	Charts   []Chart      `json:"charts"` // for the first mostCharts of Suites
@@ -48,7 +47,7 @@ type Home struct {
 	PublishedHistory rateHistory `json:"publishedHistory"`
 	// PublishedVersions lists the published versions of the suites that have at most
 	// versionsOnHome packages.
-	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"`
+	PublishedVersions []pkgstatus.PublishedVersion `json:"publishedVersions,omitempty"`
 	// for each suite, the page's section about its published versions
 	Shown []publishedPart `json:"-"`
 	// tells visitors about an insecure policy; nil unless Insecure
@@ -93,7 +92,7 @@ func (b *Board) home(r *http.Request) (any, error) {
 		return nil, err
 	default:
 		h.Note = noteOn(o.policy)
-		h.Level = ifInsecure(o.policy, level.Of(o.policy))
+		h.Level = ifInsecure(o.policy, policy.LevelOf(o.policy))
 		h.Insecure, h.Attention = o.policy.Insecure, append(attentionNotices(o, c, findings, attest.At(now)), unsigned...)
 	}
 

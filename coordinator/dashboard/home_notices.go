@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
+	"github.com/reprosign/reprosign/internal/release/reason"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/status/reason"
-	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 const (
@@ -98,7 +98,7 @@ func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, 
 	if len(recent) == 0 {
 		return nil, nil
 	}
-	published, err := b.reader.PublishedVersions(ctx, standing.PublishedFilter{Sources: sources}, maxLimit)
+	published, err := b.reader.PublishedVersions(ctx, pkgstatus.PublishedFilter{Sources: sources}, maxLimit)
 	if err != nil {
 		return nil, err
 	}
@@ -121,10 +121,10 @@ func (b *Board) unsignedNotices(ctx context.Context, findings []health.Finding, 
 // The heading is "Refused" if published names the release as refused: it ended unsigned,
 // and its version is later than the published one. The notice then also names the
 // published version, if there is one. Otherwise the heading tells how the builds ended.
-func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published []standing.PublishedVersion) Notice {
+func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published []pkgstatus.PublishedVersion) Notice {
 	// Find the package's entry, which names the release either as published or as
 	// refused. If neither, entry stays zero.
-	var entry standing.PublishedVersion
+	var entry pkgstatus.PublishedVersion
 	for _, v := range published {
 		if v.Release == s.Release || v.Refused.Release == s.Release {
 			entry = v
@@ -139,7 +139,7 @@ func unsignedNotice(s coordinator.Standing, cause, diagnosis string, published [
 	switch {
 	case s.Result == coordinator.ResultFailed:
 		what, why = "Rebuild failed", "has no accepted build: "+cause
-	case rating == standing.RatedPublisherDiffers:
+	case rating == pkgstatus.RatedPublisherDiffers:
 		what, why = "Publisher's build differs", "was rebuilt, but the publisher built different files"
 	}
 	title := fmt.Sprintf("%s %s (%s) in %s", s.Source, s.Version, s.Architecture, s.Suite)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 const (
@@ -49,7 +49,7 @@ func describePackages(suites []SuiteShare) string {
 		}
 		clauses = append(clauses, rate)
 	}
-	for _, other := range []ratingCount{{standing.RatedWithdrawn, withdrawn}, {standing.RatedNotRebuilt, notRebuilt}, {standing.RatedBuiltOnce, once}} {
+	for _, other := range []ratingCount{{pkgstatus.RatedWithdrawn, withdrawn}, {pkgstatus.RatedNotRebuilt, notRebuilt}, {pkgstatus.RatedBuiltOnce, once}} {
 		switch {
 		case other.N == 0:
 		case len(clauses) == 0:
@@ -101,10 +101,10 @@ func describeRebuilders(o *overview, now attest.Time) string {
 
 // rateHistory is the reproducibility rate over time, oldest first. Last and When panic if
 // it is empty.
-type rateHistory []standing.Rate
+type rateHistory []pkgstatus.Rate
 
 // Last returns the newest rate.
-func (h rateHistory) Last() standing.Rate { return h[len(h)-1] }
+func (h rateHistory) Last() pkgstatus.Rate { return h[len(h)-1] }
 
 // Drawn reports whether any rate in h counts a package, so that there is something to draw.
 func (h rateHistory) Drawn() bool { return len(h) > 0 && h.path(true) != "" }

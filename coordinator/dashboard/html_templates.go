@@ -22,9 +22,9 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/release/reason"
 	"github.com/reprosign/reprosign/internal/service/settings"
-	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 //go:embed templates assets
@@ -169,7 +169,7 @@ func (ts *templates) functions() template.FuncMap {
 		"prose":    prose,
 		"cell":     lookOfCellIn,
 		"version":  wholeVersion,
-		"output":   outputname.Short,
+		"output":   artifactname.Short,
 		"quote":    words.Shell, // people copy commands with names of artifacts
 		"commands": commands,
 		"plural":   words.Plural,

@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // operation describes a route for the OpenAPI document. body is a value of the response's
@@ -130,7 +130,7 @@ type schemas object
 // enums lists the allowed values of the enumeration types.
 var enums = map[reflect.Type]any{
 	reflect.TypeFor[bus.State]():          states,
-	reflect.TypeFor[standing.Rating]():    slices.Concat(standing.Ratings, []standing.Rating{standing.Refused}),
+	reflect.TypeFor[pkgstatus.Rating]():   slices.Concat(pkgstatus.Ratings, []pkgstatus.Rating{pkgstatus.Refused}),
 	reflect.TypeFor[coordinator.Result](): []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDiffers, coordinator.ResultUnknown, coordinator.ResultFailed, coordinator.ResultWaiting},
 }
 

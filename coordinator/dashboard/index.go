@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/enrol"
+	"github.com/reprosign/reprosign/internal/repo/indexhealth"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
 const (

@@ -6,7 +6,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
 // policyHistory holds policies by their digests.
@@ -35,7 +34,7 @@ func (h policyHistory) provesReproduced(v coordinator.IndexView) bool {
 		return false
 	}
 	acceptsSingleBuild := func(s policy.Suite) bool {
-		return slices.Contains(suites, s.Name) && !reproduced.BySuite(s.Threshold, s.ConfirmedBuilds)
+		return slices.Contains(suites, s.Name) && !policy.ReproducedBySuite(s.Threshold, s.ConfirmedBuilds)
 	}
 	for digest := v.Policy; !digest.IsZero(); digest = h[digest].Previous {
 		if h[digest] == nil || slices.ContainsFunc(h[digest].Suites, acceptsSingleBuild) {

@@ -17,7 +17,6 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
-	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // Log holds the contents of the page about the log.
@@ -30,7 +29,7 @@ type Log struct {
 	Checkpoint string             `json:"checkpoint"` // the signed note
 	Policy     uint64             `json:"policy"`     // serial of the newest policy
 	Insecure   bool               `json:"insecure"`
-	Level      *level.Level       `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
+	Level      *policy.Level      `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
 	// Witnesses are the witnesses in the policy. Quorum is how many of them must cosign.
 	Witnesses   []LogWitness `json:"witnesses"`
 	Quorum      int          `json:"quorum"`
@@ -95,7 +94,7 @@ func (b *Board) logPage(r *http.Request) (any, error) {
 	return Log{
 		Records: records, Newest: entries, Chart: chart,
 		Schema: "reprosign.log.v1", Origin: c.Origin, Key: newest.Log.Key, Size: c.Size, Root: c.Root,
-		Checkpoint: string(signed), Policy: newest.Serial, Insecure: newest.Insecure, Level: ifInsecure(newest, level.Of(newest)),
+		Checkpoint: string(signed), Policy: newest.Serial, Insecure: newest.Insecure, Level: ifInsecure(newest, policy.LevelOf(newest)),
 		Witnesses: witnesses, Quorum: newest.Witnesses.Quorum, Unwitnessed: !newest.Witnessed(),
 	}, nil
 }

@@ -22,7 +22,6 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/client/refresh"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -202,7 +201,7 @@ func (y *years) update(data string, trust evidence.Trust) (string, bool, error) 
 	testkit.Check(y.t, os.WriteFile(path, []byte(data), 0o600))
 	board, err := query.OpenDashboard(y.server.URL)
 	testkit.Check(y.t, err)
-	updater, err := refresh.NewUpdater(y.t.Context(), board, trust)
+	updater, err := query.NewProofUpdater(y.t.Context(), board, trust)
 	if err != nil {
 		return data, false, err
 	}

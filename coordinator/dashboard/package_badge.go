@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 const (
@@ -48,16 +48,16 @@ type badgeContent struct {
 	state    bus.State
 	insecure bool
 	// whether two builds confirm the agreed files
-	compared standing.Comparison
-	rating   standing.Rating // how the version counts in the reproducibility rate; may be empty
+	compared pkgstatus.Comparison
+	rating   pkgstatus.Rating // how the version counts in the reproducibility rate; may be empty
 }
 
 // badness returns a rank that is higher for a worse outcome. It ranks by result, and then
 // by comparison. A version that was withdrawn, or whose builds disagree, ranks highest.
 func (c badgeContent) badness() int {
 	results := []coordinator.Result{coordinator.ResultEqual, coordinator.ResultWaiting, coordinator.ResultFailed, coordinator.ResultDiffers}
-	comparisons := []standing.Comparison{"", standing.Reproduced, standing.PartlyCompared, standing.BuiltOnce}
-	if c.compared == standing.NotReproduced || c.rating == standing.RatedWithdrawn {
+	comparisons := []pkgstatus.Comparison{"", pkgstatus.Reproduced, pkgstatus.PartlyCompared, pkgstatus.BuiltOnce}
+	if c.compared == pkgstatus.NotReproduced || c.rating == pkgstatus.RatedWithdrawn {
 		return len(results) * len(comparisons)
 	}
 	return slices.Index(results, c.result)*len(comparisons) + slices.Index(comparisons, c.compared)
@@ -110,7 +110,7 @@ func (b *Board) badge(r *http.Request) (any, error) {
 // badgesOfSource returns the results of the published versions of a source, or else of its
 // newest versions. If it finds neither, it retries with the names in q in lower case.
 func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, error) {
-	filter := standing.PublishedFilter{Suite: q["suite"], Sources: []string{q["source"]}, Architecture: q["architecture"]}
+	filter := pkgstatus.PublishedFilter{Suite: q["suite"], Sources: []string{q["source"]}, Architecture: q["architecture"]}
 	published, err := b.reader.PublishedVersions(ctx, filter, maxLimit)
 	if err != nil {
 		return nil, err
@@ -135,10 +135,10 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 	}
 	compared, err := b.reader.Reproductions(ctx, ids)
 	for _, s := range standings {
-		var rating standing.Rating
+		var rating pkgstatus.Rating
 		// published can name a "refused" release even if no version is published. Such a
 		// release ended unsigned. If it is the release of s, use its rating.
-		if i := slices.IndexFunc(published, func(v standing.PublishedVersion) bool { return v.Refused.Release == s.Release }); i >= 0 {
+		if i := slices.IndexFunc(published, func(v pkgstatus.PublishedVersion) bool { return v.Refused.Release == s.Release }); i >= 0 {
 			rating = published[i].Refused.Rating
 		}
 		for _, id := range s.Releases {
@@ -149,15 +149,15 @@ func (b *Board) badgesOfSource(ctx context.Context, q query) ([]badgeContent, er
 }
 
 // resultsOfRatings says which result a badge has for each rating.
-var resultsOfRatings = map[standing.Rating]coordinator.Result{
-	standing.RatedReproduced: coordinator.ResultEqual, standing.RatedBuiltOnce: coordinator.ResultEqual,
-	standing.RatedNotReproduced: coordinator.ResultDiffers, standing.RatedPublisherDiffers: coordinator.ResultDiffers,
-	standing.RatedFailed: coordinator.ResultFailed, standing.RatedNotRebuilt: coordinator.ResultWaiting,
+var resultsOfRatings = map[pkgstatus.Rating]coordinator.Result{
+	pkgstatus.RatedReproduced: coordinator.ResultEqual, pkgstatus.RatedBuiltOnce: coordinator.ResultEqual,
+	pkgstatus.RatedNotReproduced: coordinator.ResultDiffers, pkgstatus.RatedPublisherDiffers: coordinator.ResultDiffers,
+	pkgstatus.RatedFailed: coordinator.ResultFailed, pkgstatus.RatedNotRebuilt: coordinator.ResultWaiting,
 }
 
 // badgesOfPublished returns a badge content for each release behind an entry of published,
 // and one for each published version that has no release.
-func (b *Board) badgesOfPublished(ctx context.Context, published []standing.PublishedVersion) ([]badgeContent, error) {
+func (b *Board) badgesOfPublished(ctx context.Context, published []pkgstatus.PublishedVersion) ([]badgeContent, error) {
 	var ids []attest.Digest
 	for _, v := range published {
 		ids = append(ids, v.Releases...)
@@ -212,13 +212,13 @@ func (b *Board) badgesOfFiles(ctx context.Context, q query) ([]badgeContent, err
 // a withdrawal or a stolen key hides the result of the builds.
 func (c badgeContent) words() (text, color string) {
 	switch {
-	case c.state == bus.StateWithdrawn, c.rating == standing.RatedWithdrawn:
+	case c.state == bus.StateWithdrawn, c.rating == pkgstatus.RatedWithdrawn:
 		return "withdrawn " + c.version, badgeNotice
 	case c.state == bus.StateStolen:
 		return "stolen key: " + c.version, badgeNotice
-	case c.rating == standing.RatedPublisherDiffers, c.rating == standing.RatedNotRebuilt:
+	case c.rating == pkgstatus.RatedPublisherDiffers, c.rating == pkgstatus.RatedNotRebuilt:
 		return lookOfRating(c.rating).Word + ": " + c.version, badgeCalm
-	case c.result == coordinator.ResultDiffers, c.compared == standing.NotReproduced:
+	case c.result == coordinator.ResultDiffers, c.compared == pkgstatus.NotReproduced:
 		return "not reproduced", badgeCalm
 	case c.result == coordinator.ResultEqual && isUnconfirmed(c.state, c.compared):
 		return lookOfComparison(c.compared).Word + ": " + c.version, badgeCalm

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // packageParameters are the filters of every list of packages.
@@ -57,14 +57,14 @@ type Package struct {
 	Newest       bool               `json:"newest"` // it is the newest version of this package in its suite and architecture
 	// Published is the reproducibility rating of the source's published version, if the
 	// file's release is one of those that determine this rating.
-	Published standing.Rating `json:"published,omitzero"`
+	Published pkgstatus.Rating `json:"published,omitzero"`
 	// Counted is the result of the source's newest version, if the file's release is one of
 	// those that determine this result.
 	Counted  coordinator.Result `json:"counted,omitzero"`
 	Insecure bool               `json:"insecure"` // the release's policy is marked as insecure
 	// Comparison says whether two builds of the file agree. It is empty until the decision
 	// on the release is public.
-	Comparison standing.Comparison `json:"comparison,omitzero"`
+	Comparison pkgstatus.Comparison `json:"comparison,omitzero"`
 }
 
 func (b *Board) packagesOf(ctx context.Context, files []coordinator.PackageView) ([]Package, error) {

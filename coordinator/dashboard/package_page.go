@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 const (
@@ -34,7 +34,7 @@ type PackagePage struct {
 	Truncated bool           `json:"truncated,omitzero"` // Releases leaves out further releases
 	More      bool           `json:"-"`                  // Binaries may be incomplete
 	// PublishedVersions are the source's published versions in each suite and architecture.
-	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"`
+	PublishedVersions []pkgstatus.PublishedVersion `json:"publishedVersions,omitempty"`
 }
 
 // Latest is the outcome of a release of a package's newest version.
@@ -62,7 +62,7 @@ type PackageBuild struct {
 	Part         string        `json:"part,omitzero"` // "any" or "all" if it builds only the architecture-dependent or -independent packages of a Debian source
 	Insecure     bool          `json:"insecure"`      // its policy is marked as insecure
 	// Comparison says whether two builds agree. On the page of a binary package it is about that file.
-	Comparison standing.Comparison `json:"comparison,omitzero"`
+	Comparison pkgstatus.Comparison `json:"comparison,omitzero"`
 }
 
 // Target names what the release builds for: the architecture, with the part if it has one.
@@ -152,7 +152,7 @@ func (b *Board) packagePage(r *http.Request) (any, error) {
 	if len(sources) == 0 {
 		sources = []string{p.Name}
 	}
-	p.PublishedVersions, err = b.reader.PublishedVersions(r.Context(), standing.PublishedFilter{Sources: sources}, maxLimit)
+	p.PublishedVersions, err = b.reader.PublishedVersions(r.Context(), pkgstatus.PublishedFilter{Sources: sources}, maxLimit)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -227,7 +227,7 @@ func TestEntriesOfTheLogSayWhatTheyAreAbout(t *testing.T) {
 
 func TestAnInstallationWithoutAPolicySaysSo(t *testing.T) {
 	t.Parallel()
-	reader, err := store.OpenReader(t.Context(), boxtest.Database(t, storetest.Migrate))
+	reader, err := store.OpenReader(t.Context(), postgrestest.Database(t, storetest.Migrate))
 	testkit.Check(t, err)
 	t.Cleanup(reader.Close)
 	server := serve(t, reader, io.Discard)

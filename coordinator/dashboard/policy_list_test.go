@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/status/policydiff"
+	"github.com/reprosign/reprosign/internal/admin/policydiff"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

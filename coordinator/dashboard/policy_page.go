@@ -6,8 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/pure/level"
-	"github.com/reprosign/reprosign/internal/status/policydiff"
+	"github.com/reprosign/reprosign/internal/admin/policydiff"
 )
 
 // PolicyPage holds the contents of the page about a policy.
@@ -19,7 +18,7 @@ type PolicyPage struct {
 	Issued   attest.Time   `json:"issued"`
 	Expires  attest.Time   `json:"expires"`
 	Insecure bool          `json:"insecure"`
-	Level    *level.Level  `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
+	Level    *policy.Level `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
 	// the policy's rules in plain English
 	Sentences []string `json:"sentences"`
 	// Changes lists the differences from the previous policy, if that is stored.
@@ -64,7 +63,7 @@ func (b *Board) policy(r *http.Request) (any, error) {
 	page.Issued = found.Issued
 	page.Expires = found.Expires
 	page.Insecure = found.Insecure
-	page.Level = ifInsecure(found, level.Of(found))
+	page.Level = ifInsecure(found, policy.LevelOf(found))
 	page.Sentences = found.Sentences()
 	if previous != nil {
 		page.Changes = policydiff.Compare(previous, found)

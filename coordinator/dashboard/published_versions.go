@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // The home page and the page of a suite list the published versions only if the suite has
@@ -15,7 +15,7 @@ const (
 	versionsOfSuite = 50
 )
 
-// publishedShare counts the packages of a suite by the [standing.Rating] of their
+// publishedShare counts the packages of a suite by the [pkgstatus.Rating] of their
 // published version, which is the one that users get. The reproducibility rate is the
 // share of Reproduced in the first four counts.
 type publishedShare struct {
@@ -35,15 +35,15 @@ type publishedShare struct {
 }
 
 // counter returns the field that counts a rating, or nil if there is none.
-func (s *publishedShare) counter(r standing.Rating) *int {
-	return map[standing.Rating]*int{
-		standing.RatedReproduced: &s.Reproduced, standing.RatedNotReproduced: &s.NotReproduced, standing.RatedPublisherDiffers: &s.PublisherDiffers,
-		standing.RatedFailed: &s.Failed, standing.RatedBuiltOnce: &s.BuiltOnce, standing.RatedNotRebuilt: &s.NotRebuilt, standing.RatedWithdrawn: &s.Withdrawn,
+func (s *publishedShare) counter(r pkgstatus.Rating) *int {
+	return map[pkgstatus.Rating]*int{
+		pkgstatus.RatedReproduced: &s.Reproduced, pkgstatus.RatedNotReproduced: &s.NotReproduced, pkgstatus.RatedPublisherDiffers: &s.PublisherDiffers,
+		pkgstatus.RatedFailed: &s.Failed, pkgstatus.RatedBuiltOnce: &s.BuiltOnce, pkgstatus.RatedNotRebuilt: &s.NotRebuilt, pkgstatus.RatedWithdrawn: &s.Withdrawn,
 	}[r]
 }
 
-func (s *publishedShare) add(c standing.Count) {
-	if n := s.counter(standing.Rating(c.Rated)); n != nil {
+func (s *publishedShare) add(c pkgstatus.Count) {
+	if n := s.counter(pkgstatus.Rating(c.Rated)); n != nil {
 		*n += c.N
 	}
 	if c.Refused {
@@ -62,19 +62,19 @@ func (s *publishedShare) Packages() int { return s.Rated() + s.BuiltOnce + s.Not
 
 // Rate returns the percentage of the rated packages that were reproduced, rounded down.
 func (s *publishedShare) Rate() int {
-	return standing.Rate{Reproduced: s.Reproduced, Packages: s.Rated()}.Percent()
+	return pkgstatus.Rate{Reproduced: s.Reproduced, Packages: s.Rated()}.Percent()
 }
 
 // ratingCount is the number of packages with a rating.
 type ratingCount struct {
-	Rating standing.Rating
+	Rating pkgstatus.Rating
 	N      int
 }
 
 // Counts returns the number of packages for each rating that has any.
 func (s *publishedShare) Counts() []ratingCount {
 	var counts []ratingCount
-	for _, r := range standing.Ratings {
+	for _, r := range pkgstatus.Ratings {
 		if n := *s.counter(r); n > 0 {
 			counts = append(counts, ratingCount{r, n})
 		}
@@ -82,13 +82,13 @@ func (s *publishedShare) Counts() []ratingCount {
 	return counts
 }
 
-func lookOfRating(r standing.Rating) look {
+func lookOfRating(r pkgstatus.Rating) look {
 	switch r {
-	case standing.RatedPublisherDiffers:
+	case pkgstatus.RatedPublisherDiffers:
 		return look{"unequal", "publisher's build differs", "notice"}
-	case standing.RatedNotRebuilt:
+	case pkgstatus.RatedNotRebuilt:
 		return look{"gap", "not rebuilt", "calm"}
-	case standing.RatedWithdrawn:
+	case pkgstatus.RatedWithdrawn:
 		return look{"back", "withdrawn", "notice"}
 	default:
 		return lookOfResult(coordinator.Result(r))
@@ -96,7 +96,7 @@ func lookOfRating(r standing.Rating) look {
 }
 
 // withPublished adds the counts of published versions to the shares of the suites.
-func withPublished(shares []SuiteShare, counts []standing.Count) []SuiteShare {
+func withPublished(shares []SuiteShare, counts []pkgstatus.Count) []SuiteShare {
 	for _, c := range counts {
 		i := slices.IndexFunc(shares, func(s SuiteShare) bool { return s.Name == c.Suite })
 		if i < 0 { // all its releases are withdrawn, but an index still lists one
@@ -115,7 +115,7 @@ type publishedPart struct {
 	Suite   string
 	Waiting int // packages whose newest version has no result yet
 	// nil if the suite has too many packages to list
-	Versions []standing.PublishedVersion
+	Versions []pkgstatus.PublishedVersion
 	// Uncovered are the last signed indexes of the suite that list packages without a
 	// decision to sign them. The page mentions them because publishedShare does not count
 	// such a package if its source was never submitted.
@@ -135,7 +135,7 @@ func (b *Board) publishedParts(ctx context.Context, shares []SuiteShare, maxPack
 		// Keep only this suite's indexes that list a package without a decision.
 		part.Uncovered = slices.DeleteFunc(lastSigned(indexes), func(x coordinator.IndexView) bool { return x.Suite != s.Name || x.Covered == x.Packages })
 		if max(s.Packages(), s.Published.Packages()) <= maxPackages {
-			part.Versions, err = b.reader.PublishedVersions(ctx, standing.PublishedFilter{Suite: s.Name}, maxLimit)
+			part.Versions, err = b.reader.PublishedVersions(ctx, pkgstatus.PublishedFilter{Suite: s.Name}, maxLimit)
 			if err != nil {
 				return nil, err
 			}

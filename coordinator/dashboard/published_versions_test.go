@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -32,10 +32,10 @@ func (h *fixture) tampered(version string) coordinator.NewRelease {
 }
 
 // offer has an index signed that lists one file of hello, and notes it as the coordinator does.
-func (h *fixture) offer(previous attest.Digest, version string, file attest.Digest) standing.Index {
+func (h *fixture) offer(previous attest.Digest, version string, file attest.Digest) pkgstatus.Index {
 	h.t.Helper()
-	x := standing.Index{Suite: evidencetest.Suite, Name: evidencetest.IndexName, Decision: h.signIndex(previous, 1)}
-	files := []standing.OfferedFile{{SHA256: file, Source: "hello", Version: version, Architecture: "amd64"}}
+	x := pkgstatus.Index{Suite: evidencetest.Suite, Name: evidencetest.IndexName, Decision: h.signIndex(previous, 1)}
+	files := []pkgstatus.OfferedFile{{SHA256: file, Source: "hello", Version: version, Architecture: "amd64"}}
 	testkit.Check(h.t, h.writer.NoteOffered(h.t.Context(), x, []string{x.Suite}, files))
 	h.catalogue()
 	return x
@@ -51,7 +51,7 @@ func (h *fixture) wantPublished(version, headline, badge string) {
 	wantText(h.t, h.badge("hello"), ">"+badge+"<")
 }
 
-func (h *fixture) publishedRates() []standing.Rate {
+func (h *fixture) publishedRates() []pkgstatus.Rate {
 	return decode[dashboard.Home](h, "/api/v1/home").PublishedHistory
 }
 
@@ -168,7 +168,7 @@ func TestAReplacedIndexIsNotNoted(t *testing.T) {
 	h.release("1.2")
 	replaced := h.offer(attest.Digest{}, "1.1", attest.SHA256([]byte("old")))
 	h.offer(replaced.Decision, "1.2", h.buildOf("1.2").artifacts[0].SHA256)
-	testkit.Check(t, h.writer.NoteOffered(t.Context(), replaced, nil, []standing.OfferedFile{{Source: "hello", Version: "1.1", Architecture: "amd64"}}))
+	testkit.Check(t, h.writer.NoteOffered(t.Context(), replaced, nil, []pkgstatus.OfferedFile{{Source: "hello", Version: "1.1", Architecture: "amd64"}}))
 	h.catalogue()
 	wantText(t, h.badge("hello"), "reproducible: signed 1.2")
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/backlog"
+	"github.com/reprosign/reprosign/internal/release/backlog"
 )
 
 var queueParameters = parameters{

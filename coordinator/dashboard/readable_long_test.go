@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/repo/indexhealth"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/service/indexhealth"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

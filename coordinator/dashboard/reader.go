@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/status/standing"
 )
 
 // Reader reads the public data that a board shows. It adds the queries that only the
@@ -93,14 +93,14 @@ type Reader interface {
 	LastTryCounts(ctx context.Context) (map[string]map[bus.State]int, error)
 	// Reproductions returns whether each of releases was reproduced. It omits releases
 	// whose decision is not public.
-	Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error)
+	Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]pkgstatus.Compared, error)
 	// RatedCounts counts the packages by suite, result and rating. Counts for days on or
 	// after since are also split by day.
-	RatedCounts(ctx context.Context, since time.Time) ([]standing.Count, error)
+	RatedCounts(ctx context.Context, since time.Time) ([]pkgstatus.Count, error)
 	// RateHistory divides the recorded history into steps equal intervals, and returns the
 	// rate that was in effect at each boundary, oldest first. A rate that spans several
 	// boundaries is returned once.
-	RateHistory(ctx context.Context, steps int) ([]standing.Rate, error)
+	RateHistory(ctx context.Context, steps int) ([]pkgstatus.Rate, error)
 	// ExemptButReproduced returns up to limit packages that the admins have exempted from
 	// the rebuilders' agreement, although their newest version is signed and reproduced.
 	ExemptButReproduced(ctx context.Context, p *policy.Policy, limit int) (coordinator.ChangedPackages, error)
@@ -116,12 +116,12 @@ type Reader interface {
 	// PublishedCounts counts the packages by suite and by the rating of their published
 	// version, which says how it counts toward the rate. Counts for days on or after since
 	// are also split by day.
-	PublishedCounts(ctx context.Context, since time.Time) ([]standing.Count, error)
+	PublishedCounts(ctx context.Context, since time.Time) ([]pkgstatus.Count, error)
 	// PublishedHistory is like RateHistory for the published versions.
-	PublishedHistory(ctx context.Context, steps int) ([]standing.Rate, error)
+	PublishedHistory(ctx context.Context, steps int) ([]pkgstatus.Rate, error)
 	// PublishedVersions returns up to limit packages that match f, with their published
 	// versions.
-	PublishedVersions(ctx context.Context, f standing.PublishedFilter, limit int) ([]standing.PublishedVersion, error)
+	PublishedVersions(ctx context.Context, f pkgstatus.PublishedFilter, limit int) ([]pkgstatus.PublishedVersion, error)
 
 	// Indexes, exemptions and withdrawals.
 

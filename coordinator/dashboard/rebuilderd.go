@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/rebuilderd"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // queueFresh is how long the list of jobs for rebuilderd's API is cached. During a mass
@@ -67,7 +67,7 @@ func (s rebuilderdSource) Insecure(ctx context.Context, policy attest.Digest) (b
 	return s.board.marks.insecure(ctx, policy)
 }
 
-func (s rebuilderdSource) Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error) {
+func (s rebuilderdSource) Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]pkgstatus.Compared, error) {
 	return s.board.reader.Reproductions(ctx, releases)
 }
 

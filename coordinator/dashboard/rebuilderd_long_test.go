@@ -15,7 +15,7 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -25,7 +25,7 @@ func TestLongProgramsForRebuilderdWork(t *testing.T) {
 	for _, suite := range []string{"trixie", "forky"} {
 		t.Run(suite, func(t *testing.T) {
 			t.Parallel()
-			runClients(t, boxtest.DebianRoot(t, suite, "debian-repro-status", "rebuildctl"))
+			runClients(t, postgrestest.DebianRoot(t, suite, "debian-repro-status", "rebuildctl"))
 		})
 	}
 }

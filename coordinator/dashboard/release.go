@@ -15,8 +15,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/outsidetag"
-	"github.com/reprosign/reprosign/internal/pure/level"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // maxAttempts bounds the other attempts that a page lists.
@@ -57,7 +56,7 @@ type Summary struct {
 	Try   int `json:"try,omitzero"`
 	Tries int `json:"tries,omitzero"`
 	// Comparison says whether two builds agree, once the decision is public.
-	Comparison standing.Comparison `json:"comparison,omitzero"`
+	Comparison pkgstatus.Comparison `json:"comparison,omitzero"`
 	// Votes is set only in lists that were requested with votes=true. It is a pointer so
 	// that Summary stays comparable.
 	Votes *[]Vote `json:"votes,omitzero"`
@@ -83,9 +82,9 @@ type Release struct {
 	// the files were not public during the builds, so no vote can be a copy
 	Blind bool `json:"blind"`
 	// the request has a claim: the digests of the publisher's own build
-	Claimed  bool         `json:"claimed"`
-	Insecure bool         `json:"insecure"`
-	Level    *level.Level `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
+	Claimed  bool          `json:"claimed"`
+	Insecure bool          `json:"insecure"`
+	Level    *policy.Level `json:"level,omitzero"` // what the policy signs and which safeguards it lacks; nil unless Insecure
 	// its policy requires too few independent witnesses
 	Unwitnessed bool     `json:"unwitnessed"`
 	Missing     []string `json:"missing,omitzero"` // rebuilders that have not answered, while the release is open
@@ -218,7 +217,7 @@ func (b *Board) release(r *http.Request) (any, error) {
 		WithdrawnFile: v.WithdrawnFile,
 		Insecure:      rules.Insecure, Unwitnessed: !rules.Witnessed(), Git: evidence.GitOf(rules, request),
 		Diagnosis: v.Diagnosis,
-		Level:     ifInsecure(rules, level.OfSuite(rules, v.Suite, !rules.Witnessed())),
+		Level:     ifInsecure(rules, policy.LevelOfSuite(rules, v.Suite, !rules.Witnessed())),
 	}
 	if hasEarlierSignature(v) {
 		out.Blind = false

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 const (
@@ -63,7 +63,7 @@ func (b *Board) buildFile(w http.ResponseWriter, r *http.Request, _ any) error {
 			return err
 		}
 		h.Set("Content-Type", response.TypeBinary)
-		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": "unsigned-" + sum.Short() + "-" + outputname.Short(f.Name)}))
+		h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": "unsigned-" + sum.Short() + "-" + artifactname.Short(f.Name)}))
 	}
 	h.Set("Content-Security-Policy", contentPolicy+"; sandbox")
 	h.Set("X-Robots-Tag", "noindex")

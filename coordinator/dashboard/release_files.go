@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // File extensions of binary and armored OpenPGP data.
@@ -30,7 +30,7 @@ const typeArmored = "application/pgp-signature"
 func artifactOf(release attest.Digest, a coordinator.ArtifactView) Artifact {
 	out := Artifact{Artifact: a.Artifact, Signatures: []Signature{}}
 	for _, s := range a.Signatures {
-		base := fmt.Sprintf("/releases/%v/signatures/%s/%s", release, s.Certificate, url.PathEscape(outputname.Short(a.Name)))
+		base := fmt.Sprintf("/releases/%v/signatures/%s/%s", release, s.Certificate, url.PathEscape(artifactname.Short(a.Name)))
 		out.Signatures = append(out.Signatures, Signature{
 			Certificate: s.Certificate, Kind: s.Kind, Release: s.Release, Made: s.At, Binary: base + endBinary, Armored: base + endArmored,
 		})
@@ -74,7 +74,7 @@ func (b *Board) signature(r *http.Request) (any, error) {
 	}
 	for _, a := range v.Artifacts {
 		for _, s := range a.Signatures {
-			if !outputname.Matches(a.Name, name) || s.Certificate != r.PathValue("certificate") || s.Kind != attest.DetachedBinary {
+			if !artifactname.Matches(a.Name, name) || s.Certificate != r.PathValue("certificate") || s.Kind != attest.DetachedBinary {
 				continue
 			}
 			// The signature for an artifact, certificate and kind never changes, so clients

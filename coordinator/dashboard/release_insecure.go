@@ -9,8 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/pure/level"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // insecureMarks caches which policies are marked as insecure, which means that they allow
@@ -36,7 +35,7 @@ func (m *insecureMarks) insecure(ctx context.Context, digest attest.Digest) (boo
 		if e.Digest() != digest {
 			continue
 		}
-		marked, err := standing.Insecure(e)
+		marked, err := pkgstatus.Insecure(e)
 		if err == nil {
 			m.known.Store(digest, marked)
 		}
@@ -54,7 +53,7 @@ func markOf(insecure bool) string {
 }
 
 // ifInsecure returns l if p is marked as insecure, and otherwise nil.
-func ifInsecure(p *policy.Policy, l level.Level) *level.Level {
+func ifInsecure(p *policy.Policy, l policy.Level) *policy.Level {
 	if !p.Insecure {
 		return nil
 	}
@@ -65,7 +64,7 @@ func ifInsecure(p *policy.Policy, l level.Level) *level.Level {
 type policyNote struct {
 	Fact string // who builds the releases; set only if one operator runs all rebuilders, and builds are isolated
 	// what the policy signs and which safeguards it lacks; shown if Fact is empty
-	Level level.Level
+	Level policy.Level
 }
 
 // noteOn returns the note about p, or nil if p is not marked as insecure.
@@ -73,7 +72,7 @@ func noteOn(p *policy.Policy) *policyNote {
 	if !p.Insecure {
 		return nil
 	}
-	note := &policyNote{Level: level.Of(p)}
+	note := &policyNote{Level: policy.LevelOf(p)}
 	if len(p.Rebuilders) == 0 || note.Level.Unisolated {
 		return note
 	}
@@ -90,9 +89,9 @@ func noteOn(p *policy.Policy) *policyNote {
 	return note
 }
 
-// describesPolicy is a page that itself shows the [level.Level] of a policy. shownLevel
+// describesPolicy is a page that itself shows the [policy.Level] of a policy. shownLevel
 // returns nil if that policy is not insecure.
-type describesPolicy interface{ shownLevel() *level.Level }
+type describesPolicy interface{ shownLevel() *policy.Level }
 
 var (
 	_ describesPolicy = Home{}
@@ -102,11 +101,11 @@ var (
 	_ describesPolicy = ApprovalPage{}
 )
 
-func (h Home) shownLevel() *level.Level         { return h.Level }
-func (l Log) shownLevel() *level.Level          { return l.Level }
-func (p PolicyPage) shownLevel() *level.Level   { return p.Level }
-func (r Release) shownLevel() *level.Level      { return r.Level }
-func (a ApprovalPage) shownLevel() *level.Level { return a.Level }
+func (h Home) shownLevel() *policy.Level         { return h.Level }
+func (l Log) shownLevel() *policy.Level          { return l.Level }
+func (p PolicyPage) shownLevel() *policy.Level   { return p.Level }
+func (r Release) shownLevel() *policy.Level      { return r.Level }
+func (a ApprovalPage) shownLevel() *policy.Level { return a.Level }
 
 // markPage sets f.Marked if the policy that the page describes is insecure. For a page that
 // describes no policy it uses the newest one, and also sets f.Policy. A marked page shows a

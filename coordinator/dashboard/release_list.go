@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // pageSize is the default number of items in a list.
@@ -63,7 +63,7 @@ type List struct {
 	// Result filters by the outcome of a package's newest version, and Published by the
 	// outcome of its published version.
 	Result    coordinator.Result `json:"result,omitzero"`
-	Published standing.Rating    `json:"published,omitzero"`
+	Published pkgstatus.Rating   `json:"published,omitzero"`
 	LastTries bool               `json:"lastTries,omitzero"` // hide undecided tries that a later try follows
 	Since     attest.Time        `json:"since,omitzero"`
 	Until     attest.Time        `json:"until,omitzero"`
@@ -141,9 +141,9 @@ func (b *Board) list(r *http.Request) (any, error) {
 func filterOf(q query) (f coordinator.Filter, err error) {
 	f = coordinator.Filter{
 		Suite: q["suite"], Source: q["source"], Version: q["version"], Architecture: q["architecture"],
-		State: bus.State(q["state"]), Rebuilder: q["rebuilder"], Result: coordinator.Result(q["result"]), Published: standing.Rating(q["published"]),
+		State: bus.State(q["state"]), Rebuilder: q["rebuilder"], Result: coordinator.Result(q["result"]), Published: pkgstatus.Rating(q["published"]),
 	}
-	if f.Published != "" && f.Published != standing.Refused && !slices.Contains(standing.Ratings, f.Published) {
+	if f.Published != "" && f.Published != pkgstatus.Refused && !slices.Contains(pkgstatus.Ratings, f.Published) {
 		return f, badRequest("The parameter published must be reproduced, not-reproduced, publisher-differs, failed, built-once, withdrawn or refused.")
 	}
 	if f.Published != "" && f.Result != "" {

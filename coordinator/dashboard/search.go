@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/purl"
-	"github.com/reprosign/reprosign/internal/status/backlog"
-	"github.com/reprosign/reprosign/internal/status/search"
+	"github.com/reprosign/reprosign/internal/release/backlog"
+	"github.com/reprosign/reprosign/internal/release/search"
 )
 
 // similarNames bounds the names that a search without a result lists.

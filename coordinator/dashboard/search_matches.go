@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/search"
+	"github.com/reprosign/reprosign/internal/release/search"
 )
 
 // Matches are the releases that the start of a digest, NAME=VERSION or a package URL names.

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // Limits of the lists on the page of a suite: the open releases in each state, and the
@@ -40,7 +40,7 @@ type Suite struct {
 	Approvals            []Approved `json:"approvals,omitempty"` // the newest ones, newest first
 	// PublishedVersions lists the published version of each package, unless the suite has
 	// more than versionsOfSuite packages.
-	PublishedVersions []standing.PublishedVersion `json:"publishedVersions,omitempty"`
+	PublishedVersions []pkgstatus.PublishedVersion `json:"publishedVersions,omitempty"`
 	// Shown is what the HTML page shows about the published versions.
 	Shown publishedPart `json:"-"`
 }

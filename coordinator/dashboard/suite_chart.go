@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // The size of a chart, in SVG units.
@@ -162,40 +162,40 @@ func (c Chart) Bars() []Bar {
 
 // chartOfDays counts the packages of a suite by day and by the result of their newest
 // version, for the JSON form of the page.
-func chartOfDays(counts []standing.Count, suite string, today time.Time) Chart {
+func chartOfDays(counts []pkgstatus.Count, suite string, today time.Time) Chart {
 	var series []ChartSeries
 	for _, r := range results {
 		series = append(series, ChartSeries{Name: string(r)})
 	}
-	return countByDay(counts, suite, today, series, func(n standing.Count) int { return slices.Index(results, coordinator.Result(n.Result)) })
+	return countByDay(counts, suite, today, series, func(n pkgstatus.Count) int { return slices.Index(results, coordinator.Result(n.Result)) })
 }
 
 // chartOfRatings counts the packages of a suite by day and by the rating of their published
 // version, such as reproduced or failed, for the HTML page. Only the ratings that occur in
 // the suite get a series.
-func chartOfRatings(counts []standing.Count, suite string, today time.Time) Chart {
-	var drawn []standing.Rating
+func chartOfRatings(counts []pkgstatus.Count, suite string, today time.Time) Chart {
+	var drawn []pkgstatus.Rating
 	var series []ChartSeries
-	for _, r := range standing.Ratings {
-		if !slices.ContainsFunc(counts, func(n standing.Count) bool { return n.Suite == suite && n.Rated == string(r) }) {
+	for _, r := range pkgstatus.Ratings {
+		if !slices.ContainsFunc(counts, func(n pkgstatus.Count) bool { return n.Suite == suite && n.Rated == string(r) }) {
 			continue
 		}
 		drawn = append(drawn, r)
 		series = append(series, ChartSeries{lookOfRating(r).Word, toneInChart(r)})
 	}
-	counts = slices.DeleteFunc(slices.Clone(counts), func(n standing.Count) bool { return !slices.Contains(drawn, standing.Rating(n.Rated)) })
-	return countByDay(counts, suite, today, series, func(n standing.Count) int { return slices.Index(drawn, standing.Rating(n.Rated)) })
+	counts = slices.DeleteFunc(slices.Clone(counts), func(n pkgstatus.Count) bool { return !slices.Contains(drawn, pkgstatus.Rating(n.Rated)) })
+	return countByDay(counts, suite, today, series, func(n pkgstatus.Count) int { return slices.Index(drawn, pkgstatus.Rating(n.Rated)) })
 }
 
 // toneInChart returns the color of a rating, as a class of the style sheet. Some ratings
 // get another color than elsewhere, because in a chart nothing else tells them apart.
-func toneInChart(r standing.Rating) string {
+func toneInChart(r pkgstatus.Rating) string {
 	switch r {
-	case standing.RatedPublisherDiffers:
+	case pkgstatus.RatedPublisherDiffers:
 		return "near"
-	case standing.RatedBuiltOnce:
+	case pkgstatus.RatedBuiltOnce:
 		return "dim"
-	case standing.RatedWithdrawn:
+	case pkgstatus.RatedWithdrawn:
 		return "faint"
 	default:
 		return lookOfRating(r).Tone
@@ -205,7 +205,7 @@ func toneInChart(r standing.Rating) string {
 // countByDay returns a chart of the counts of suite, with a column for each of the last
 // chartDays days. A package belongs to the day on which the release that determines its
 // result was opened. seriesOf returns the index in series to which a count is added.
-func countByDay(counts []standing.Count, suite string, today time.Time, series []ChartSeries, seriesOf func(standing.Count) int) Chart {
+func countByDay(counts []pkgstatus.Count, suite string, today time.Time, series []ChartSeries, seriesOf func(pkgstatus.Count) int) Chart {
 	c := Chart{Title: "Packages of " + suite + " by the day of their last rebuild", Series: series}
 	const day = 24 * time.Hour
 	first := today.UTC().Truncate(day).AddDate(0, 0, 1-chartDays)

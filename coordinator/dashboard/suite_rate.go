@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // results lists the results that the newest version of a package can have. "Equal" means
@@ -18,8 +18,8 @@ var results = []coordinator.Result{coordinator.ResultEqual, coordinator.ResultDi
 // of a package. Unlike results, they show whether two builds were compared. The first four
 // are parallel to results.
 var ratings = []coordinator.Result{
-	coordinator.Result(standing.Reproduced), coordinator.Result(standing.NotReproduced), coordinator.ResultFailed, coordinator.ResultWaiting,
-	coordinator.Result(standing.BuiltOnce),
+	coordinator.Result(pkgstatus.Reproduced), coordinator.Result(pkgstatus.NotReproduced), coordinator.ResultFailed, coordinator.ResultWaiting,
+	coordinator.Result(pkgstatus.BuiltOnce),
 }
 
 func lookOfResult(r coordinator.Result) look {
@@ -29,7 +29,7 @@ func lookOfResult(r coordinator.Result) look {
 	case coordinator.ResultWaiting:
 		return look{"dots", "waiting", "near"}
 	default:
-		return lookOfComparison(standing.Comparison(r))
+		return lookOfComparison(pkgstatus.Comparison(r))
 	}
 }
 
@@ -74,7 +74,7 @@ func (s SuiteShare) Percent() int {
 
 // Rate returns the percentage of the rated packages that were reproduced, rounded down.
 func (s SuiteShare) Rate() int {
-	return standing.Rate{Reproduced: s.Reproduced, Packages: s.Rated()}.Percent()
+	return pkgstatus.Rate{Reproduced: s.Reproduced, Packages: s.Rated()}.Percent()
 }
 
 // ResultCount is the number of packages with a result.
@@ -97,7 +97,7 @@ func (s SuiteShare) Results() []ResultCount {
 
 // packageCounts holds the counts of packages by their newest and by their published
 // version. Shares and charts are computed from them.
-type packageCounts struct{ newest, published []standing.Count }
+type packageCounts struct{ newest, published []pkgstatus.Count }
 
 func (b *Board) counts(ctx context.Context, now time.Time) (packageCounts, error) {
 	since := now.UTC().AddDate(0, 0, -chartDays)
@@ -119,12 +119,12 @@ func sharesOf(counts packageCounts) []SuiteShare {
 			i, shares = len(shares), append(shares, SuiteShare{Name: c.Suite})
 		}
 		s := &shares[i]
-		switch standing.Comparison(c.Rated) {
-		case standing.Reproduced:
+		switch pkgstatus.Comparison(c.Rated) {
+		case pkgstatus.Reproduced:
 			s.Reproduced += c.N
-		case standing.NotReproduced:
+		case pkgstatus.NotReproduced:
 			s.NotReproduced += c.N
-		case standing.BuiltOnce, standing.PartlyCompared:
+		case pkgstatus.BuiltOnce, pkgstatus.PartlyCompared:
 			s.BuiltOnce += c.N
 		}
 		switch coordinator.Result(c.Result) {

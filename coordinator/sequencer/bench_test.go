@@ -23,7 +23,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -50,7 +50,7 @@ type scale struct {
 }
 
 func newScale(t *testing.T) *scale {
-	postgres := boxtest.Postgres(t)
+	postgres := postgrestest.Postgres(t)
 	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "bench"))
 	dsn := postgres.DSN("bench", "postgres")
 	testkit.Check(t, storetest.Migrate(dsn))

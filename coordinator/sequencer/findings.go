@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/witnesscount"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -100,7 +100,7 @@ func (s *Sequencer) examineWitnesses() []health.Finding {
 			withAddress++
 		}
 	}
-	needed := witnesscount.ToStart(len(r.set.Keys), r.set.Quorum)
+	needed := policy.WitnessesToStart(len(r.set.Keys), r.set.Quorum)
 	findings := make([]health.Finding, len(all))
 	for i, w := range all {
 		findings[i] = w.finding()

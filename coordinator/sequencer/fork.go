@@ -8,9 +8,9 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/pure/witnesscount"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -48,7 +48,7 @@ func (s *Sequencer) checkSizeWithWitnesses(ctx context.Context, r rule) error {
 		return err
 	}
 	const errPrefix = "waiting for witnesses to confirm the size of the log before anything is signed"
-	needed := witnesscount.ToVouch(len(r.set.Keys), r.set.Quorum)
+	needed := policy.WitnessesToVouch(len(r.set.Keys), r.set.Quorum)
 	_, err = s.round(ctx, r, errPrefix, needed, func(ctx context.Context, w *witness) exchangeResult {
 		return exchangeResult{err: s.checkWitnessSize(ctx, w, emptyNote)}
 	})

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 )
 
 // A real dump of a real database is put back, as somebody would at night, and
@@ -25,7 +25,7 @@ func TestE2EARestoredBackupIsNotSignedUntilTheNewestCopyIsBack(t *testing.T) {
 	addLeaves(t, c, "first history", 40)
 	drain(t, q)
 
-	restored := boxtest.Database(t, nil)
+	restored := postgrestest.Database(t, nil)
 	run(t, "psql", "-XqAt", "-v", "ON_ERROR_STOP=1", "-d", restored, "-f", backup)
 	addLeaves(t, connect(t, restored), "another history", 5)
 	f := openWriter(t, restored)

@@ -4,14 +4,14 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestAnAdmittedReaderCanReadTheViewsAndNothingElse(t *testing.T) {
 	t.Parallel()
-	owner := boxtest.Database(t, storetest.Migrate)
+	owner := postgrestest.Database(t, storetest.Migrate)
 	face := owner + " user=face" // of two values, the last counts
 	for range 2 {                // the second time it is there already
 		testkit.Check(t, store.AdmitReader(t.Context(), owner, "face"))

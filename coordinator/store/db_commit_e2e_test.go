@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -36,7 +36,7 @@ func TestE2ECommitsWaitForTheStandbyAlthoughTheServerWouldNot(t *testing.T) {
 func TestE2ECommitsAreSynchronousWithoutAStandbyAndKeepRemoteApply(t *testing.T) {
 	t.Parallel()
 	const db = "reprosign"
-	server := boxtest.Postgres(t)
+	server := postgrestest.Postgres(t)
 	dsn := server.DSN(db, "postgres")
 	testkit.Check(t, server.EnsureDatabase(t.Context(), db))
 	testkit.Check(t, storetest.Migrate(dsn))
@@ -66,7 +66,7 @@ func TestE2EAStandbyCanBeReadAlthoughItsDefaultIsSerializable(t *testing.T) {
 
 func TestE2EAServerWithoutFsyncIsReported(t *testing.T) {
 	t.Parallel()
-	server := boxtest.Postgres(t)
+	server := postgrestest.Postgres(t)
 	testkit.Check(t, server.EnsureDatabase(t.Context(), "reprosign"))
 	dsn := server.DSN("reprosign", "postgres")
 	testkit.Check(t, storetest.Migrate(dsn))

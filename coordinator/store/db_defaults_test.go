@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
-	"github.com/reprosign/reprosign/internal/status/backlog"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
+	"github.com/reprosign/reprosign/internal/release/backlog"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -62,7 +62,7 @@ func TestCoordinatorsTakeTurnsWhateverTheServersDefaults(t *testing.T) {
 	} {
 		t.Run(setting, func(t *testing.T) {
 			t.Parallel()
-			dsn := boxtest.Database(t, storetest.Migrate)
+			dsn := postgrestest.Database(t, storetest.Migrate)
 			setDefaults(t, dsn, setting)
 			fixtureOn(t, dsn).dequeueAtTheSameTime(t)
 		})
@@ -71,7 +71,7 @@ func TestCoordinatorsTakeTurnsWhateverTheServersDefaults(t *testing.T) {
 
 func TestTheSchemaIsCreatedWhateverTheServersDefaultsForText(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, nil)
+	dsn := postgrestest.Database(t, nil)
 	setDefaults(t, dsn, "standard_conforming_strings = off", "client_encoding = LATIN1")
 	testkit.Check(t, store.Migrate(t.Context(), dsn))
 	testkit.Check(t, openWriter(t, dsn).CheckSchema(t.Context()))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -75,7 +75,7 @@ func FuzzAConnectionStringIsShownInNoError(f *testing.F) {
 // A mistake may put the password where a name belongs. The server quotes names.
 func TestAFailedConnectionShowsNothingButTheServersAddress(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, storetest.Migrate)
+	dsn := postgrestest.Database(t, storetest.Migrate)
 	name := regexp.MustCompile(`dbname=\S+`)
 	user := regexp.MustCompile(`user=\S+`)
 	for dsn, want := range map[string]string{

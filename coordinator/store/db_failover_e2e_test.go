@@ -15,14 +15,14 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestE2EMigratingIsRepeatedWhenTheServerHangs(t *testing.T) {
 	t.Parallel()
-	dsn, servers := boxtest.Proxies(t, boxtest.Database(t, nil), 2)
+	dsn, servers := postgrestest.Proxies(t, postgrestest.Database(t, nil), 2)
 	servers[0].HangAfter("CREATE SCHEMA")
 	if !unavailable(t, store.MigrateHastily(t.Context(), dsn)) {
 		t.Error("a schema was made by a server that hangs")
@@ -58,7 +58,7 @@ func TestE2EAConnectionToAMachineThatIsGoneEnds(t *testing.T) {
 // Of two servers the first becomes read-only, without any connection ending.
 func TestE2EEverybodyLeavesAServerThatBecameReadOnly(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, storetest.Migrate)
+	dsn := postgrestest.Database(t, storetest.Migrate)
 	w, first := fixtureOn(t, dsn), newPostgres(t)
 	name := regexp.MustCompile(`dbname=(\S+)`).FindStringSubmatch(dsn)[1]
 	testkit.Check(t, first.EnsureDatabase(t.Context(), name))
@@ -111,7 +111,7 @@ func TestE2EAServerThatBecameReadOnlyIsLeft(t *testing.T) {
 
 func TestE2EWorkGoesOnAtTheNextServerWhenOneHangs(t *testing.T) {
 	t.Parallel()
-	dsn, servers := boxtest.Proxies(t, boxtest.Database(t, storetest.Migrate), 2)
+	dsn, servers := postgrestest.Proxies(t, postgrestest.Database(t, storetest.Migrate), 2)
 	w := hastyWriter(t, dsn+" target_session_attrs=read-write")
 	r, err := store.OpenHastyReader(t.Context(), dsn+" target_session_attrs=read-write")
 	testkit.Check(t, err)

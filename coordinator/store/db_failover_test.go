@@ -6,8 +6,8 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -15,7 +15,7 @@ import (
 // the rows that work stores.
 func (w *fixture) loseAnswer(work func(*store.Writer) error, query string, rows int) {
 	w.t.Helper()
-	dsn, servers := boxtest.Proxies(w.t, w.dsn, 1)
+	dsn, servers := postgrestest.Proxies(w.t, w.dsn, 1)
 	defer servers[0].Close()
 	servers[0].HangAfter("commit\x00")
 	far := openWriter(w.t, dsn)

@@ -16,8 +16,8 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -33,7 +33,7 @@ func pooled(t *testing.T, dsn, mode string) string {
 	info, err := os.Stat(server[1])
 	testkit.Check(t, err)
 	owner := info.Sys().(*syscall.Stat_t) // whom alone the socket admits
-	port := netip.MustParseAddrPort(boxtest.Address(t)).Port()
+	port := netip.MustParseAddrPort(postgrestest.Address(t)).Port()
 
 	dir, err := os.MkdirTemp("", "pgbouncer-") //nolint:usetesting // the server's owner must reach it
 	testkit.Check(t, err)
@@ -71,7 +71,7 @@ default_pool_size = 40
 }
 
 func TestLongTheStoreWorksThroughAPoolerOfSessions(t *testing.T) {
-	dsn := pooled(t, boxtest.Database(t, nil), "session")
+	dsn := pooled(t, postgrestest.Database(t, nil), "session")
 	testkit.Eventually(t, "the start of the pooler", func() bool { return !unavailable(t, store.Migrate(t.Context(), dsn)) })
 	w := fixtureOn(t, dsn)
 	testkit.Check(t, w.writer.CheckSchema(t.Context()))
@@ -91,7 +91,7 @@ func TestLongTheStoreWorksThroughAPoolerOfSessions(t *testing.T) {
 }
 
 func TestLongCoordinatorsTakeTurnsThroughAPoolerWhateverTheServersIsolation(t *testing.T) {
-	direct := boxtest.Database(t, storetest.Migrate)
+	direct := postgrestest.Database(t, storetest.Migrate)
 	setDefaults(t, direct, "default_transaction_isolation = 'repeatable read'")
 	dsn := pooled(t, direct, "session")
 	testkit.Eventually(t, "the start of the pooler", func() bool { return !unavailable(t, store.Migrate(t.Context(), dsn)) })
@@ -101,7 +101,7 @@ func TestLongCoordinatorsTakeTurnsThroughAPoolerWhateverTheServersIsolation(t *t
 }
 
 func TestLongAPoolerOfTransactionsIsNamed(t *testing.T) {
-	direct := boxtest.Database(t, storetest.Migrate)
+	direct := postgrestest.Database(t, storetest.Migrate)
 	dsn := pooled(t, direct, "transaction")
 	w, r := openWriter(t, dsn), openReader(t, dsn)
 	for what, check := range map[string]func() error{

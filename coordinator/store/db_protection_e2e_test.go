@@ -12,14 +12,14 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/migrations"
 )
 
 func TestE2EMigrationsGoUpDownAndUpAgain(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, nil)
+	dsn := postgrestest.Database(t, nil)
 	for range 2 {
 		testkit.Check(t, store.Migrate(t.Context(), dsn))
 		testkit.Check(t, store.Migrate(t.Context(), dsn)) // nothing to do

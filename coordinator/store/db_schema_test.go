@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 func TestSchemaThatIsTooOldIsNamed(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, storetest.Migrate)
+	dsn := postgrestest.Database(t, storetest.Migrate)
 	w, owner := openWriter(t, dsn), fixtureOn(t, dsn).connect("")
 	current := func(want bool) {
 		t.Helper()
@@ -41,7 +41,7 @@ func TestSchemaThatIsTooOldIsNamed(t *testing.T) {
 
 func TestPublicViewsThatAreTooOldAreNamed(t *testing.T) {
 	t.Parallel()
-	dsn := boxtest.Database(t, storetest.Migrate)
+	dsn := postgrestest.Database(t, storetest.Migrate)
 	r := openReader(t, dsn)
 	testkit.Check(t, r.Check(t.Context()))
 	owner := fixtureOn(t, dsn).connect("")

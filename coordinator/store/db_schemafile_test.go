@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -38,7 +38,7 @@ SET check_function_bodies = false;
 // and what would be written now, and its dumps of the two are compared.
 func TestSchemaFileIsCurrent(t *testing.T) {
 	t.Parallel()
-	today := schemaHeader + dumpSchema(t, boxtest.Database(t, storetest.Migrate))
+	today := schemaHeader + dumpSchema(t, postgrestest.Database(t, storetest.Migrate))
 	if *updateSchema {
 		testkit.Check(t, os.WriteFile(schemaFile, []byte(today), 0o600))
 	}
@@ -56,7 +56,7 @@ func TestSchemaFileIsCurrent(t *testing.T) {
 // reloadSchema returns the dump of an empty database after a script.
 func reloadSchema(t *testing.T, script string) string {
 	t.Helper()
-	dsn := boxtest.Database(t, nil)
+	dsn := postgrestest.Database(t, nil)
 	conn, err := pgx.Connect(t.Context(), dsn)
 	testkit.Check(t, err)
 	defer func() { testkit.Check(t, conn.Close(t.Context())) }()

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -167,7 +167,7 @@ func TestE2EStoredPackagesGetTheirPublishedVersion(t *testing.T) {
 	_, err = w.writer.Rank(t.Context(), 100)
 	testkit.Check(t, err)
 
-	found, err := w.reader.PublishedVersions(t.Context(), standing.PublishedFilter{}, 10)
+	found, err := w.reader.PublishedVersions(t.Context(), pkgstatus.PublishedFilter{}, 10)
 	testkit.Check(t, err)
 	var got []string
 	for _, v := range found {

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -38,7 +38,7 @@ func execute(t *testing.T, w *store.Writer, sql string) error {
 
 func TestE2ENothingWaitsForASilentServerOnceAnotherIsFound(t *testing.T) {
 	t.Parallel()
-	dsn, servers := boxtest.Proxies(t, boxtest.Database(t, storetest.Migrate), 2)
+	dsn, servers := postgrestest.Proxies(t, postgrestest.Database(t, storetest.Migrate), 2)
 	defer servers[0].Close()
 	defer servers[1].Close()
 	w := watchfulWriter(t, dsn)
@@ -56,7 +56,7 @@ func TestE2ENothingWaitsForASilentServerOnceAnotherIsFound(t *testing.T) {
 
 func TestE2EALongStatementIsNoFault(t *testing.T) {
 	t.Parallel()
-	dsn, _ := boxtest.Proxies(t, boxtest.Database(t, storetest.Migrate), 2)
+	dsn, _ := postgrestest.Proxies(t, postgrestest.Database(t, storetest.Migrate), 2)
 	w := watchfulWriter(t, dsn)
 	testkit.Check(t, execute(t, w, `SELECT pg_sleep(4)`))
 	testkit.Check(t, w.Reachable())
@@ -71,7 +71,7 @@ func TestE2EAFrozenCoordinatorLosesItsLocksAndCommitsNothing(t *testing.T) {
 	} {
 		t.Run(moment, func(t *testing.T) {
 			t.Parallel()
-			dsn := boxtest.Database(t, storetest.Migrate)
+			dsn := postgrestest.Database(t, storetest.Migrate)
 			err := watchfulWriter(t, dsn).Transaction(t.Context(), func(tx pgx.Tx) error {
 				testkit.Must(tx.Exec(t.Context(), lock))
 				wire := tx.Conn().PgConn().Frontend()

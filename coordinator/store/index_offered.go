@@ -8,14 +8,14 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // OfferedIndexes returns the indexes whose contents [Writer.NoteOffered] has recorded.
-func (w *Writer) OfferedIndexes(ctx context.Context) ([]standing.Index, error) {
+func (w *Writer) OfferedIndexes(ctx context.Context) ([]pkgstatus.Index, error) {
 	rows, err := w.pool.Query(ctx, `SELECT suite, index, decision FROM offered_indexes`)
-	indexes, err := collect(rows, err, func(row pgx.CollectableRow) (standing.Index, error) {
-		var x standing.Index
+	indexes, err := collect(rows, err, func(row pgx.CollectableRow) (pkgstatus.Index, error) {
+		var x pkgstatus.Index
 		err := row.Scan(&x.Suite, &x.Name, digest{&x.Decision})
 		return x, err
 	})
@@ -27,7 +27,7 @@ func (w *Writer) OfferedIndexes(ctx context.Context) ([]standing.Index, error) {
 // published version was reproduced. suites are the suites whose decisions count for the
 // index. NoteOffered records nothing if x is not the last signed version, or is already
 // recorded.
-func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []string, files []standing.OfferedFile) error {
+func (w *Writer) NoteOffered(ctx context.Context, x pkgstatus.Index, suites []string, files []pkgstatus.OfferedFile) error {
 	return w.txAsync(ctx, fmt.Sprintf("noting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
 		if err := lockOffered(ctx, tx, x.Suite); err != nil {
 			return err
@@ -50,7 +50,7 @@ func (w *Writer) NoteOffered(ctx context.Context, x standing.Index, suites []str
 }
 
 // ForgetOffered deletes the recorded contents of the index x.
-func (w *Writer) ForgetOffered(ctx context.Context, x standing.Index) error {
+func (w *Writer) ForgetOffered(ctx context.Context, x pkgstatus.Index) error {
 	return w.txAsync(ctx, fmt.Sprintf("forgetting the versions in index %s of %s", x.Name, x.Suite), func(tx pgx.Tx) error {
 		if err := lockOffered(ctx, tx, x.Suite); err != nil {
 			return err
@@ -84,7 +84,7 @@ func rateAgainIfWithoutIndex(ctx context.Context, tx pgx.Tx, suite string) error
 
 // replaceOffered updates the recorded versions of the index x to match files. It writes
 // only the differences, and queues the affected packages for a new rating.
-func replaceOffered(ctx context.Context, tx pgx.Tx, x standing.Index, suites []string, files []standing.OfferedFile) error {
+func replaceOffered(ctx context.Context, tx pgx.Tx, x pkgstatus.Index, suites []string, files []pkgstatus.OfferedFile) error {
 	digests := make([]attest.Digest, len(files))
 	sources := make([]string, len(files))
 	versions := make([]string, len(files))

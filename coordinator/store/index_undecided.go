@@ -7,7 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/search"
+	"github.com/reprosign/reprosign/internal/release/search"
 )
 
 // UnreadIndexes returns the decision about the last signed version of each index, unless

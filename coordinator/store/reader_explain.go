@@ -8,10 +8,10 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/diffoscope"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
+	"github.com/reprosign/reprosign/internal/format/builddiff"
 )
 
 // Builds returns one statement of each rebuilder that has reported on a release, preferably
@@ -59,7 +59,7 @@ func (r *Reader) Comparisons(ctx context.Context, release attest.Digest) ([]coor
 	found, err := collect(rows, err, func(row pgx.CollectableRow) (c coordinator.ComparisonView, err error) {
 		err = row.Scan(&c.Number, &c.Name, digest{&c.First}, digest{&c.Second}, &c.MadeBy, &c.Outcome, &c.Size, &c.Head, &c.Cause.Sentence, &c.Cause.Kind)
 		if c.Cause.Sentence == "" && c.Size > 0 { // an older coordinator stored no cause
-			c.Cause = diffoscope.CauseOf(c.Head, diffoscope.Options{Cut: c.Size > int64(len(c.Head))})
+			c.Cause = builddiff.CauseOf(c.Head, builddiff.CauseOptions{Cut: c.Size > int64(len(c.Head))})
 		}
 		return c, err
 	})
@@ -113,7 +113,7 @@ func (r *Reader) withholdBuiltFiles(ctx context.Context, release attest.Digest, 
 		return nil
 	}
 	request, err := r.loggedRequest(ctx, release)
-	if err != nil || reproduced.MeasuresPublished(request) {
+	if err != nil || policy.MeasuresPublished(request) {
 		return err
 	}
 	for i, f := range files {

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // MaxPage is the maximum number of releases on one page.
@@ -77,11 +77,11 @@ func (r *Reader) Listing(ctx context.Context, f coordinator.Filter, limit int) (
 	// key.
 	from := "listing"
 	switch {
-	case f.Published == standing.Refused:
+	case f.Published == pkgstatus.Refused:
 		from = "refused_releases"
 	case f.Published != "":
 		from = "published_releases"
-	case slices.Contains([]standing.Comparison{standing.Reproduced, standing.NotReproduced, standing.BuiltOnce}, standing.Comparison(f.Result)):
+	case slices.Contains([]pkgstatus.Comparison{pkgstatus.Reproduced, pkgstatus.NotReproduced, pkgstatus.BuiltOnce}, pkgstatus.Comparison(f.Result)):
 		from = "rated_standings"
 	case f.Result != "":
 		from = "standings"

@@ -9,19 +9,19 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // PublishedCounts counts the packages by suite and by the rating of their published
 // version, which says whether that version was reproduced. Counts for days on or after
 // since are also split by day; earlier ones have a zero Day. A package has no rating if it
 // has no published version, but only a release that was refused.
-func (r *Reader) PublishedCounts(ctx context.Context, since time.Time) ([]standing.Count, error) {
+func (r *Reader) PublishedCounts(ctx context.Context, since time.Time) ([]pkgstatus.Count, error) {
 	rows, err := r.pool.Query(ctx, `
 		SELECT suite, CASE WHEN day >= $1::date THEN day END, rated, refused, insecure, sum(n)::bigint
 		  FROM published_counts GROUP BY 1, 2, 3, 4, 5`, since)
-	found, err := collect(rows, err, func(row pgx.CollectableRow) (standing.Count, error) {
-		var c standing.Count
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (pkgstatus.Count, error) {
+		var c pkgstatus.Count
 		var day *time.Time
 		err := row.Scan(&c.Suite, &day, &c.Rated, &c.Refused, &c.Insecure, &c.N)
 		if day != nil {
@@ -34,13 +34,13 @@ func (r *Reader) PublishedCounts(ctx context.Context, since time.Time) ([]standi
 
 // PublishedHistory is like [Reader.RateHistory], but for the reproducibility rate of the
 // published versions.
-func (r *Reader) PublishedHistory(ctx context.Context, steps int) ([]standing.Rate, error) {
+func (r *Reader) PublishedHistory(ctx context.Context, steps int) ([]pkgstatus.Rate, error) {
 	return r.rateHistory(ctx, "published_history", steps)
 }
 
 // PublishedVersions returns up to limit packages with their published versions, ordered by
 // source, suite and architecture.
-func (r *Reader) PublishedVersions(ctx context.Context, f standing.PublishedFilter, limit int) ([]standing.PublishedVersion, error) {
+func (r *Reader) PublishedVersions(ctx context.Context, f pkgstatus.PublishedFilter, limit int) ([]pkgstatus.PublishedVersion, error) {
 	const doing = "listing the published versions of packages"
 	var c conditions
 	c.equal([2]string{"suite", f.Suite}, [2]string{"architecture", f.Architecture})
@@ -53,7 +53,7 @@ func (r *Reader) PublishedVersions(ctx context.Context, f standing.PublishedFilt
 		       refused, refused_because, COALESCE((SELECT version FROM listing WHERE id = p.refused), '')
 		  FROM published_versions p%s ORDER BY source, suite, architecture LIMIT $%d`, c.where(), len(c.args)), c.args...)
 	type withState struct {
-		standing.PublishedVersion
+		pkgstatus.PublishedVersion
 
 		state bus.State
 	}
@@ -69,7 +69,7 @@ func (r *Reader) PublishedVersions(ctx context.Context, f standing.PublishedFilt
 		return nil, wrap(doing, err)
 	}
 	err = markStolen(ctx, r, found, func(v *withState) (attest.Digest, *bus.State) { return v.Release, &v.state })
-	versions := make([]standing.PublishedVersion, len(found))
+	versions := make([]pkgstatus.PublishedVersion, len(found))
 	for i, v := range found {
 		versions[i] = v.PublishedVersion
 		versions[i].State = string(v.state)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/reprosign/reprosign/internal/status/backlog"
+	"github.com/reprosign/reprosign/internal/release/backlog"
 )
 
 // Queued returns up to limit requests that match f and wait for their first release. They

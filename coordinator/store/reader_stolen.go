@@ -12,14 +12,14 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/theft"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 )
 
 // doubtfulFile is a file of a release whose decision needed a key that the policy now
 // declares stolen. Another logged release confirms the file if that release has the same
 // bytes and needed no stolen key.
 type doubtfulFile struct {
-	theft.File // ConfirmedIn lists the suites of all confirming releases
+	blocked.StolenFile // ConfirmedIn lists the suites of all confirming releases
 
 	release attest.Digest
 	suite   string
@@ -29,7 +29,7 @@ type doubtfulFile struct {
 
 // doubtfulFiles returns the files of the releases in causes, each with its confirmations.
 // causes maps each release to the stolen key that it needed.
-func (t *thefts) doubtfulFiles(ctx context.Context, q querier, causes map[attest.Digest]*theft.Cause) ([]doubtfulFile, error) {
+func (t *thefts) doubtfulFiles(ctx context.Context, q querier, causes map[attest.Digest]*blocked.Theft) ([]doubtfulFile, error) {
 	if len(causes) == 0 {
 		return nil, nil
 	}
@@ -287,7 +287,7 @@ func (r *Reader) confirmingRelease(ctx context.Context, release, file attest.Dig
 // StolenFiles returns the files on which too few operators agree without the stolen keys,
 // and that no release of their suite has confirmed. It returns a [bus.KindNotReady] error
 // if the database does not have the policy with the given serial yet.
-func (r *Reader) StolenFiles(ctx context.Context, serial uint64) ([]theft.File, error) {
+func (r *Reader) StolenFiles(ctx context.Context, serial uint64) ([]blocked.StolenFile, error) {
 	files, newest, err := r.allDoubtfulFiles(ctx)
 	if err != nil {
 		return nil, wrap("looking for files that depend on stolen keys", err)
@@ -295,10 +295,10 @@ func (r *Reader) StolenFiles(ctx context.Context, serial uint64) ([]theft.File, 
 	if newest < serial {
 		return nil, bus.Errorf(bus.KindNotReady, "the database that the coordinator reads does not have policy %d yet", serial)
 	}
-	var stolen []theft.File
+	var stolen []blocked.StolenFile
 	for _, f := range files {
 		if f.Cause.BreaksQuorum() && f.confirmedBy.IsZero() {
-			stolen = append(stolen, f.File)
+			stolen = append(stolen, f.StolenFile)
 		}
 	}
 	return stolen, nil

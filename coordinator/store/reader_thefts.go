@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
-	"github.com/reprosign/reprosign/internal/status/theft"
+	"github.com/reprosign/reprosign/internal/release/blocked"
 )
 
 // judgeBatchSize limits the decisions that one query reads.
@@ -29,8 +29,8 @@ type thefts struct {
 	newest   *policy.Policy
 	affected map[attest.Digest]*policy.Policy // the policies that contain a stolen key, by digest
 
-	judged sync.Map                                       // cache of *theft.Cause by release; nil if it needed no stolen key
-	all    atomic.Pointer[map[attest.Digest]*theft.Cause] // cached result of allCauses, once it is final
+	judged sync.Map                                         // cache of *blocked.Theft by release; nil if it needed no stolen key
+	all    atomic.Pointer[map[attest.Digest]*blocked.Theft] // cached result of allCauses, once it is final
 }
 
 // currentThefts returns the thefts for the newest stored policy. It reuses the previous
@@ -64,7 +64,7 @@ func (r *Reader) currentThefts(ctx context.Context, q querier) (*thefts, error) 
 		if t.newest.Stolen == nil {
 			break
 		}
-		if theft.Affects(t.newest, &p) {
+		if blocked.AffectedByTheft(t.newest, &p) {
 			t.affected[e.Digest()] = &p
 		}
 	}
@@ -75,7 +75,7 @@ func (r *Reader) currentThefts(ctx context.Context, q querier) (*thefts, error) 
 func (t *thefts) affectedPolicies() []attest.Digest { return slices.Collect(maps.Keys(t.affected)) }
 
 // causes returns the stolen key for each of releases whose logged decision needed one.
-func (t *thefts) causes(ctx context.Context, q querier, releases []attest.Digest) (map[attest.Digest]*theft.Cause, error) {
+func (t *thefts) causes(ctx context.Context, q querier, releases []attest.Digest) (map[attest.Digest]*blocked.Theft, error) {
 	if len(t.affected) == 0 {
 		return nil, nil
 	}
@@ -88,10 +88,10 @@ func (t *thefts) causes(ctx context.Context, q querier, releases []attest.Digest
 			return nil, err
 		}
 	}
-	found := map[attest.Digest]*theft.Cause{}
+	found := map[attest.Digest]*blocked.Theft{}
 	for _, release := range releases {
 		judged, _ := t.judged.Load(release)
-		if cause, _ := judged.(*theft.Cause); cause != nil {
+		if cause, _ := judged.(*blocked.Theft); cause != nil {
 			found[release] = cause
 		}
 	}
@@ -99,7 +99,7 @@ func (t *thefts) causes(ctx context.Context, q querier, releases []attest.Digest
 }
 
 // allCauses is [thefts.causes] for all releases.
-func (t *thefts) allCauses(ctx context.Context, q querier) (map[attest.Digest]*theft.Cause, error) {
+func (t *thefts) allCauses(ctx context.Context, q querier) (map[attest.Digest]*blocked.Theft, error) {
 	if len(t.affected) == 0 {
 		return nil, nil
 	}
@@ -169,7 +169,7 @@ type decidedRelease struct {
 	body  attest.Digest            // digest under which the log serves the decision
 	votes map[attest.Digest]string // the rebuilder of each vote that agrees with the decision, by statement digest
 	// partial has the facts from the database; theftDecision adds those from the statement.
-	partial theft.Decision
+	partial blocked.Parties
 }
 
 func (t *thefts) scanDecided(row pgx.CollectableRow) (decidedRelease, error) {
@@ -194,7 +194,7 @@ func (t *thefts) scanDecided(row pgx.CollectableRow) (decidedRelease, error) {
 
 // theftDecision completes r.partial with the contents of the decision's statement. Only the
 // votes that the statement lists count, because no evidence contains a later vote.
-func (r decidedRelease) theftDecision(decision attest.Decision) theft.Decision {
+func (r decidedRelease) theftDecision(decision attest.Decision) blocked.Parties {
 	d := r.partial
 	d.Threshold = decision.Threshold
 	d.Signer = decision.Signer

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/pep440"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // gitColumns returns the values of git_source and git_commit, which are empty for a request
@@ -58,7 +58,7 @@ func checkTagNotMoved(ctx context.Context, tx pgx.Tx, r attest.Request) error {
 	for _, o := range others {
 		// Different spellings of a version, such as 1.2.0-rc.1 and 1.2rc1, count as the
 		// same.
-		if pep440.Equal(o.version, r.Version) {
+		if pkgname.SamePythonVersion(o.version, r.Version) {
 			return bus.Errorf(bus.KindConflict, "the tag was moved: version %s is now commit %.64s, but %s", r.Version, commit, o.explain())
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/diffoscope"
+	"github.com/reprosign/reprosign/internal/format/builddiff"
 )
 
 // The methods in this file collect the material that explains why builds failed or differ.
@@ -345,7 +345,7 @@ func storeCause(ctx context.Context, tx pgx.Tx, id int64, f bus.BuildFile) error
 		  FROM build_pieces WHERE file = $1`, id, f.Release[:]).Scan(&text, &published); err != nil {
 		return err
 	}
-	found := diffoscope.CauseOf(text, diffoscope.Options{Published: published})
+	found := builddiff.CauseOf(text, builddiff.CauseOptions{Published: published})
 	_, err := tx.Exec(ctx, `UPDATE build_files SET cause = $2, cause_kind = $3 WHERE id = $1`, id, found.Sentence, found.Kind)
 	return err
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // wantedName is a file name that a closing release needs in its suite.
@@ -73,7 +73,7 @@ func (p problem) transition(now attest.Time) coordinator.Transition {
 func (p problem) code() policy.ReasonCode {
 	code := policy.ReasonCode{Kind: policy.ReasonFileBlocked}
 	if p.withdrawn {
-		code.WithdrawnFile = outputname.Short(p.name)
+		code.WithdrawnFile = artifactname.Short(p.name)
 	}
 	return code
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // publishedRate is a query for the reproducibility rate of the published versions. A
-// package's published version is the one that users get (see [standing.Published]). The
+// package's published version is the one that users get (see [pkgstatus.Published]). The
 // query returns no row while the table unrated has rows, because the counts are then out of
 // date.
 const publishedRate = `
@@ -51,7 +51,7 @@ func (w *Writer) rankPublished(ctx context.Context, limit int) (n int, err error
 }
 
 // findPublished returns the published version of each package, in the same order.
-func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([]standing.Published, error) {
+func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([]pkgstatus.Published, error) {
 	facts, err := loadOffered(ctx, tx, packages)
 	if err != nil {
 		return nil, err
@@ -62,11 +62,11 @@ func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*ranke
 	if err != nil {
 		return nil, err
 	}
-	published := make([]standing.Published, len(packages))
+	published := make([]pkgstatus.Published, len(packages))
 	for i, p := range packages {
 		facts[i].Versions = p.versions
 		facts[i].Order = p.order
-		facts[i].Tries = func(version string) ([]standing.Try, error) {
+		facts[i].Tries = func(version string) ([]pkgstatus.Try, error) {
 			if version == p.lastVersion() {
 				return newest[i], nil
 			}
@@ -87,7 +87,7 @@ func (w *Writer) findPublished(ctx context.Context, tx pgx.Tx, packages []*ranke
 
 // loadOffered returns, for each of packages in order, the versions that indexes list and
 // the previously stored published version.
-func loadOffered(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([]standing.Package, error) {
+func loadOffered(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([]pkgstatus.Package, error) {
 	suites, sources, architectures := packageColumns(packages)
 	rows, err := tx.Query(ctx, `
 		SELECT ARRAY(SELECT v.version FROM offered_versions v
@@ -97,8 +97,8 @@ func loadOffered(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([]s
 		  FROM unnest($1::text[], $2::text[], $3::text[]) WITH ORDINALITY AS u (suite, source, architecture, number)
 		  LEFT JOIN published_versions p USING (source, suite, architecture)
 		 ORDER BY u.number`, suites, sources, architectures)
-	return collect(rows, err, func(row pgx.CollectableRow) (standing.Package, error) {
-		var p standing.Package
+	return collect(rows, err, func(row pgx.CollectableRow) (pkgstatus.Package, error) {
+		var p pkgstatus.Package
 		var releases [][]byte
 		err := row.Scan(&p.Offered, &p.HasIndex, &p.Before.Version, &p.Before.Rating, &releases, &p.Before.Insecure)
 		p.Before.Releases = asDigests(releases)
@@ -118,7 +118,7 @@ func asDigests(values [][]byte) []attest.Digest {
 // history if [publishedRate] yields a new one. For each suite in which something changed,
 // it records a change of one release, which tells readers that their cached lists are
 // stale.
-func writePublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage, published []standing.Published) error {
+func writePublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage, published []pkgstatus.Published) error {
 	b := &pgx.Batch{}
 	changed := map[string]attest.Digest{}
 	for i, p := range packages {
@@ -144,7 +144,7 @@ func writePublished(ctx context.Context, tx pgx.Tx, packages []*rankedPackage, p
 // queuePublished adds a statement to b that stores v as the published version of p. If v
 // has neither a version nor a refused release, the statement deletes the row instead. It
 // returns a row if it changes anything.
-func queuePublished(b *pgx.Batch, p *rankedPackage, v standing.Published) *pgx.QueuedQuery {
+func queuePublished(b *pgx.Batch, p *rankedPackage, v pkgstatus.Published) *pgx.QueuedQuery {
 	if v.Version == "" && v.Refused.IsZero() {
 		return b.Queue(`DELETE FROM published_versions WHERE (source, suite, architecture) = ($1, $2, $3) RETURNING true`, p.source, p.suite, p.architecture)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/backlog"
+	"github.com/reprosign/reprosign/internal/release/backlog"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

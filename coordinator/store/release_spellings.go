@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/pure/spelling"
+	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // shortName identifies a file of a release by the name under which users download it, such
@@ -23,7 +23,7 @@ type shortName struct {
 // as a wanted file. A wanted file belongs to a release that is yet to be decided, whose
 // source and version are wantedSource and wantedVersion.
 type namesake struct {
-	spelling.File
+	translog.NamedFile
 
 	wantedSource, wantedVersion string
 }
@@ -42,7 +42,7 @@ func (r *reservation) spellingConflicts(ctx context.Context, tx pgx.Tx) (map[att
 	}
 	problems := map[attest.Digest]problem{}
 	for _, w := range r.wanted {
-		if why := w.contradiction(namesakes[shortName{w.release, outputname.Short(w.name)}]); why != "" {
+		if why := w.contradiction(namesakes[shortName{w.release, artifactname.Short(w.name)}]); why != "" {
 			problems[w.release] = problem{name: w.name, permanent: true, why: why, advice: ": publish it under another name or version"}
 		}
 	}
@@ -53,13 +53,13 @@ func (r *reservation) spellingConflicts(ctx context.Context, tx pgx.Tx) (map[att
 // returns "" if there is none, or if w's own spelling is already decided for this version.
 func (w wantedName) contradiction(namesakes []namesake) (why string) {
 	for _, n := range namesakes {
-		file := spelling.File{Source: n.wantedSource, Version: n.wantedVersion, Name: w.name, SHA256: w.sha256}
+		file := translog.NamedFile{Source: n.wantedSource, Version: n.wantedVersion, Name: w.name, SHA256: w.sha256}
 		// Older coordinators accepted both spellings. A spelling that is already decided
 		// keeps its content, and may be signed again.
-		if n.Name == w.name && file.IsOfSameVersion(n.File) {
+		if n.Name == w.name && file.IsOfSameVersion(n.NamedFile) {
 			return ""
 		}
-		if file.Contradicts(n.File) {
+		if file.Contradicts(n.NamedFile) {
 			why = fmt.Sprintf("%v has other content in this suite already, under the name %s", file, n.Name)
 		}
 	}
@@ -72,7 +72,7 @@ func (w wantedName) contradiction(namesakes []namesake) (why string) {
 func (r *reservation) namesakes(ctx context.Context, tx pgx.Tx) (map[shortName][]namesake, error) {
 	c := nameColumns(r.wanted)
 	for i, name := range c.names {
-		c.names[i] = outputname.Short(name)
+		c.names[i] = artifactname.Short(name)
 	}
 	// The two branches of the union find the two kinds of files. The regular expressions
 	// normalize the source's name, and strip the three qualifiers from a qualified name.
@@ -102,7 +102,7 @@ func (r *reservation) namesakes(ctx context.Context, tx pgx.Tx) (map[shortName][
 	var release attest.Digest
 	var n namesake
 	_, err = pgx.ForEachRow(rows, []any{digest{&release}, &n.wantedSource, &n.wantedVersion, &n.Name, digest{&n.SHA256}, &n.Source, &n.Version}, func() error {
-		key := shortName{release, outputname.Short(n.Name)}
+		key := shortName{release, artifactname.Short(n.Name)}
 		found[key] = append(found[key], n)
 		return nil
 	})

@@ -8,25 +8,25 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // rankedPackage is a package whose standing is being computed. The standing is the result
 // that the dashboard shows for the package's newest version. It is derived from that
-// version's tries ([standing.Try]), one for each request to build it. Besides this result,
+// version's tries ([pkgstatus.Try]), one for each request to build it. Besides this result,
 // the database derives a rating (the column rated), which also says whether the version was
 // reproduced.
 type rankedPackage struct {
 	suite, source, architecture string
 
 	order    func(a, b string) int
-	changed  attest.Digest  // one of its releases that has changed
-	versions []string       // candidates for the newest version, in ascending order
-	counted  []standing.Try // the tries that count for the last of versions
-	rerated  bool           // its rating (the column rated) has changed, but not its releases or result
+	changed  attest.Digest   // one of its releases that has changed
+	versions []string        // candidates for the newest version, in ascending order
+	counted  []pkgstatus.Try // the tries that count for the last of versions
+	rerated  bool            // its rating (the column rated) has changed, but not its releases or result
 }
 
 func (p *rankedPackage) lastVersion() string { return p.versions[len(p.versions)-1] }
@@ -71,7 +71,7 @@ func (w *Writer) rankNewest(ctx context.Context, limit int) (n int, err error) {
 				return err
 			}
 			for i, p := range pending {
-				p.counted = standing.Counted(tries[i])
+				p.counted = pkgstatus.Counted(tries[i])
 			}
 			// A package is done if it has tries that count, or no earlier version. The
 			// others drop their last version for the next round.
@@ -99,7 +99,7 @@ func loadVersions(ctx context.Context, tx pgx.Tx, releases []attest.Digest) ([]*
 		if err := row.Scan(&p.suite, &p.source, &p.architecture, digest{&p.changed}, &p.versions, asPayload(&request, attest.ParseRequest)); err != nil {
 			return nil, err
 		}
-		p.order = standing.Order(request.Recipe.Backend)
+		p.order = pkgstatus.Order(request.Recipe.Backend)
 		slices.SortFunc(p.versions, p.order)
 		return &p, nil
 	})
@@ -118,7 +118,7 @@ func packageColumns(packages []*rankedPackage) (suites, sources, architectures [
 // loadTries returns, for each of packages in order, the tries of its last version. It
 // includes only the last attempt of each request, and omits withdrawn requests and logged
 // releases with a withdrawn file.
-func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([][]standing.Try, error) {
+func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPackage) ([][]pkgstatus.Try, error) {
 	suites, sources, architectures := packageColumns(packages)
 	var versions []string
 	for _, p := range packages {
@@ -145,9 +145,9 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 	if err != nil {
 		return nil, err
 	}
-	tries := make([][]standing.Try, len(packages))
+	tries := make([][]pkgstatus.Try, len(packages))
 	var number int
-	var t standing.Try
+	var t pkgstatus.Try
 	var request attest.Request
 	var state bus.State
 	var willRetry, differs bool
@@ -160,7 +160,7 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 		t.Signed = state == bus.StateSigned
 		t.Recipe = request.Recipe
 		t.Claimed = !request.Claim.IsZero()
-		t.MeasuresPublished = reproduced.MeasuresPublished(request)
+		t.MeasuresPublished = policy.MeasuresPublished(request)
 		tries[number-1] = append(tries[number-1], t)
 		return nil
 	})
@@ -182,16 +182,16 @@ func (w *Writer) loadTries(ctx context.Context, tx pgx.Tx, packages []*rankedPac
 // another attempt will be opened. The result is then Waiting, because it is still secret
 // whether builds differ. It is also Waiting for any attempt that is not logged, signed,
 // expired or in conflict.
-func resultOf(state bus.State, willRetry, differs bool) standing.Result {
+func resultOf(state bus.State, willRetry, differs bool) pkgstatus.Result {
 	switch {
 	case state == bus.StateLogged || state == bus.StateSigned:
-		return standing.Equal
+		return pkgstatus.Equal
 	case willRetry || state != bus.StateConflict && state != bus.StateExpired:
-		return standing.Waiting
+		return pkgstatus.Waiting
 	case differs:
-		return standing.Differs
+		return pkgstatus.Differs
 	}
-	return standing.Failed
+	return pkgstatus.Failed
 }
 
 // writeStandings stores the standings of packages. If any has changed, it adds the
@@ -265,7 +265,7 @@ func queueStanding(b *pgx.Batch, p *rankedPackage) *pgx.QueuedQuery {
 		signed = signed && t.Signed
 		insecure = insecure || t.Insecure
 	}
-	// standing.Counted has sorted the tries worst first. A trigger computes the column
+	// pkgstatus.Counted has sorted the tries worst first. A trigger computes the column
 	// rated.
 	worst := p.counted[0]
 	return b.Queue(`
@@ -296,7 +296,7 @@ func (w *Writer) isInsecure(ctx context.Context, q querier, d attest.Digest) (bo
 	if err != nil {
 		return false, err
 	}
-	marked, err := standing.Insecure(e)
+	marked, err := pkgstatus.Insecure(e)
 	if err == nil {
 		w.insecureByPolicy.Store(d, marked)
 	}

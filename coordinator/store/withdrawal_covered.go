@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // covered is a file that a withdrawal covers, and that therefore must not be signed, with
@@ -23,9 +23,9 @@ type covered struct {
 // status texts are truncated.
 func (c covered) String() string {
 	if c.source == "" {
-		return fmt.Sprintf("the file %s was withdrawn by %s %s: %s", outputname.Short(c.name), c.role, c.author, c.why)
+		return fmt.Sprintf("the file %s was withdrawn by %s %s: %s", artifactname.Short(c.name), c.role, c.author, c.why)
 	}
-	return fmt.Sprintf("the file %s was withdrawn by %s %s with %s %s: %s", outputname.Short(c.name), c.role, c.author, c.source, c.version, c.why)
+	return fmt.Sprintf("the file %s was withdrawn by %s %s with %s %s: %s", artifactname.Short(c.name), c.role, c.author, c.source, c.version, c.why)
 }
 
 func scanCovered(row pgx.CollectableRow) (covered, error) {

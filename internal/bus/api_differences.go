@@ -27,7 +27,7 @@ type Differences struct {
 	// has commands between backquotes, and has no final period.
 	Cause  string `json:"cause,omitzero"`
 	Advice string `json:"advice,omitzero"`
-	// CauseCode is the diffoscope.Kind of Cause, or [CodeOther] for an unknown kind. It is
+	// CauseCode is the builddiff.CauseKind of Cause, or [CodeOther] for an unknown kind. It is
 	// empty unless Cause comes from a comparison. Commands and the dashboard print this
 	// struct as JSON without the code, so the code travels in the [StatusReply] instead.
 	CauseCode Code `json:"-"`

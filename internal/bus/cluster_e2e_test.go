@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/admin/natsserver"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
-	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 )
 
 // lines passes each write on, which is a line of a log.
@@ -28,12 +28,12 @@ func TestE2EACoordinatorWaitsForAClusterThatIsStarting(t *testing.T) {
 	h := newTestBus(t)
 	routes := make([]string, servers)
 	for i := range routes {
-		routes[i] = boxtest.Address(t)
+		routes[i] = postgrestest.Address(t)
 	}
-	start := func(i int) *natsbox.Server {
+	start := func(i int) *natsserver.Server {
 		conf := h.conf + fmt.Sprintf("server_name: n%d\ncluster {\n  name: reprosign\n  listen: %q\n  routes: [\"nats://%s\"]\n}\n",
 			i, routes[i], strings.Join(routes, `", "nats://`))
-		server, err := natsbox.Start(t.Context(), conf, natsbox.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
+		server, err := natsserver.Start(t.Context(), conf, natsserver.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/reprosign/reprosign/internal/admin/natsserver"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/base/proxy/proxytest"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
-	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -25,8 +25,8 @@ func through(via *url.URL) nats.Option {
 
 func TestTheBusIsReachedDirectlyOnlyIfTheProxyDoesNotLeadThere(t *testing.T) {
 	t.Parallel()
-	address := boxtest.Address(t)
-	server := testkit.Must(natsbox.Start(t.Context(), "jetstream {}", natsbox.Options{Dir: t.TempDir(), Listen: address}))
+	address := postgrestest.Address(t)
+	server := testkit.Must(natsserver.Start(t.Context(), "jetstream {}", natsserver.Options{Dir: t.TempDir(), Listen: address}))
 	defer server.Shutdown()
 	mute := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		conn, _, _ := http.NewResponseController(w).Hijack()
@@ -36,10 +36,10 @@ func TestTheBusIsReachedDirectlyOnlyIfTheProxyDoesNotLeadThere(t *testing.T) {
 	defer mute.Close()
 	willing := proxytest.Start(t, address)
 	for via, want := range map[*url.URL]string{
-		willing:                           willing.Host,
-		proxytest.Start(t, ":443"):        address,
-		proxytest.URL(boxtest.Address(t)): address,
-		testkit.Must(url.Parse(mute.URL)): address,
+		willing:                                willing.Host,
+		proxytest.Start(t, ":443"):             address,
+		proxytest.URL(postgrestest.Address(t)): address,
+		testkit.Must(url.Parse(mute.URL)):      address,
 	} {
 		nc, err := nats.Connect(server.ClientURL(), through(via))
 		testkit.Check(t, err)
@@ -53,7 +53,7 @@ func TestTheBusIsReachedDirectlyOnlyIfTheProxyDoesNotLeadThere(t *testing.T) {
 // The library replaces errors that say "connection refused".
 func TestAProxyThatIsDownIsNamedAndWaitedFor(t *testing.T) {
 	t.Parallel()
-	_, err := nats.Connect(boxtest.Address(t), through(proxytest.URL(boxtest.Address(t))))
+	_, err := nats.Connect(postgrestest.Address(t), through(proxytest.URL(postgrestest.Address(t))))
 	if !isUnreachable(err) || !strings.Contains(err.Error(), "HTTPS_PROXY accepts no connections") {
 		t.Errorf("got %v", err)
 	}
@@ -96,9 +96,9 @@ func (c *closedAfterLogin) Write(p []byte) (int, error) {
 
 func TestAServerThatRefusesBeforeTheClientHasFinishedIsStillReached(t *testing.T) {
 	t.Parallel()
-	web := boxtest.Address(t)
+	web := postgrestest.Address(t)
 	config := fmt.Sprintf("jetstream {}\nauthorization { token: other }\nwebsocket { listen: %q, no_tls: true }", web)
-	server := testkit.Must(natsbox.Start(t.Context(), config, natsbox.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"}))
+	server := testkit.Must(natsserver.Start(t.Context(), config, natsserver.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"}))
 	defer server.Shutdown()
 	testkit.Check(t, probe("ws://"+web, nil, nats.SetCustomDialer(&closedAfterLogin{})))
 }

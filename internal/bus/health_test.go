@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -64,7 +64,7 @@ func TestEachServerShowsTheCertificateThatItHasNow(t *testing.T) {
 	accounts := bustest.ServerConfig(t, p)
 	server := bustest.NATS(t, accounts+withNewCertificate())
 	config := b.ConnConfig(one)
-	config.URL = strings.Replace(server.ClientURL(), "127.0.0.1", "localhost", 1) + ", tls://" + boxtest.Address(t)
+	config.URL = strings.Replace(server.ClientURL(), "127.0.0.1", "localhost", 1) + ", tls://" + postgrestest.Address(t)
 	config.CAFile = ca.File
 	c := testkit.Must(bus.Connect(timeoutContext(t), config))
 	defer c.Close()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // ErrUntrusted means that the server's certificate cannot be verified with the given

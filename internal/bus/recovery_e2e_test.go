@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/reprosign/reprosign/internal/admin/natsserver"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -36,7 +36,7 @@ func TestE2EReadersGoOnAfterTheBusHasLostItsStorage(t *testing.T) {
 	run(t, func(ctx context.Context) error { return c.Votes(ctx, 1, b.collect) })
 	receive(t, tasks)
 	h.NATS.Shutdown()
-	h.NATS = testkit.Must(natsbox.Start(t.Context(), h.conf, natsbox.Options{Dir: t.TempDir(), Listen: strings.TrimPrefix(h.URL, "nats://")}))
+	h.NATS = testkit.Must(natsserver.Start(t.Context(), h.conf, natsserver.Options{Dir: t.TempDir(), Listen: strings.TrimPrefix(h.URL, "nats://")}))
 	receive(t, tasks)
 	publishVote(t, r, alpha.Name, "built")
 	receive(t, voted)

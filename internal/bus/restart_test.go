@@ -10,9 +10,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/reprosign/reprosign/internal/admin/natsserver"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
-	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 )
 
 // startRestartable starts a server without streams. restart starts it again, on the same
@@ -20,10 +20,10 @@ import (
 func startRestartable(t *testing.T) (h *testBus, restart func()) {
 	t.Helper()
 	h = newTestBus(t)
-	options := natsbox.Options{Dir: t.TempDir(), Listen: boxtest.Address(t)}
+	options := natsserver.Options{Dir: t.TempDir(), Listen: postgrestest.Address(t)}
 	start := func() {
 		var err error
-		if h.NATS, err = natsbox.Start(t.Context(), h.conf, options); err != nil {
+		if h.NATS, err = natsserver.Start(t.Context(), h.conf, options); err != nil {
 			t.Fatal(err)
 		}
 	}

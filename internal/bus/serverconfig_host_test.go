@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -17,8 +17,8 @@ import (
 func TestAClusterAdmitsOnlyItsOwnHostsAmongThoseOfTheCA(t *testing.T) {
 	t.Parallel()
 	ca := bustest.NewCA(t)
-	o := bus.HostOptions{Name: "one", CAFile: ca.File, Route: boxtest.Address(t), Routes: []string{strings.Replace(boxtest.Address(t), "127.0.0.1", "localhost", 1)}}
-	o.Listen = boxtest.Address(t)
+	o := bus.HostOptions{Name: "one", CAFile: ca.File, Route: postgrestest.Address(t), Routes: []string{strings.Replace(postgrestest.Address(t), "127.0.0.1", "localhost", 1)}}
+	o.Listen = postgrestest.Address(t)
 	o.TLSCert, o.TLSKey = ca.Issue(t, "localhost")
 	text, _, _ := strings.Cut(testkit.Must(bus.HostConfig(o)), "include ")
 	bustest.NATS(t, text)

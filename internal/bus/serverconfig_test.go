@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/natsserver"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 )
 
 func TestSpecificationShowsThePermissionsInForce(t *testing.T) {
@@ -153,7 +153,7 @@ func TestPartyWithoutKeyHasNoUser(t *testing.T) {
 	if strings.Contains(text, "later") {
 		t.Errorf("a party without nkey is in\n%s", text)
 	}
-	n, err := natsbox.Start(t.Context(), text, natsbox.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
+	n, err := natsserver.Start(t.Context(), text, natsserver.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/base/invocation"
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 )
 
@@ -37,7 +37,7 @@ type Client struct {
 	AwaitPackages bool
 
 	// Invocation formats the commands that errors and hints suggest.
-	Invocation invocation.Invocation
+	Invocation words.Invocation
 
 	Progress Progress
 }

@@ -12,24 +12,25 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/lockfile"
-	"github.com/reprosign/reprosign/internal/source/pkglocks"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
 // locksOf returns the lock files, such as Cargo.lock or go.sum, that the recipe of an Arch
 // Linux package names, each as SOURCE/PATH. The build has no network, so the rebuilder
 // downloads the dependencies that they list beforehand.
-func locksOf(job Job) []string { return strings.Fields(job.Recipe.Parameters[pkglocks.Parameter]) }
+func locksOf(job Job) []string {
+	return strings.Fields(job.Recipe.Parameters[lockfile.PKGBUILDParameter])
+}
 
 // checkLocks refuses the recipe if the names of its lock files are invalid, or if the
 // SOURCE part of one is not among sources.
 func checkLocks(job Job, sources []string) error {
-	if err := pkglocks.CheckNames(locksOf(job)); err != nil {
-		return refuse("parameter %q: %w", pkglocks.Parameter, err)
+	if err := lockfile.CheckNames(locksOf(job)); err != nil {
+		return refuse("parameter %q: %w", lockfile.PKGBUILDParameter, err)
 	}
 	for _, name := range locksOf(job) {
-		if !slices.Contains(sources, pkglocks.SourceOf(name)) {
-			return refuse("no source is named %s", pkglocks.SourceOf(name))
+		if !slices.Contains(sources, lockfile.SourceOf(name)) {
+			return refuse("no source is named %s", lockfile.SourceOf(name))
 		}
 	}
 	return nil
@@ -55,10 +56,10 @@ func (a archlinux) fetchLocked(ctx context.Context, job Job, site *Site, reposit
 
 // readLocks finds the recipe's lock files in the downloaded sources and repositories, and
 // parses them.
-func readLocks(ctx context.Context, job Job, site *Site, repositories map[string]*gitsource.Mirror) (pkglocks.Locked, error) {
-	var sources pkglocks.Sources
+func readLocks(ctx context.Context, job Job, site *Site, repositories map[string]*gitsource.Mirror) (lockfile.Locked, error) {
+	var sources lockfile.Sources
 	for _, s := range job.Recipe.Sources {
-		if !slices.ContainsFunc(locksOf(job), func(name string) bool { return pkglocks.SourceOf(name) == s.Name }) {
+		if !slices.ContainsFunc(locksOf(job), func(name string) bool { return lockfile.SourceOf(name) == s.Name }) {
 			continue
 		}
 		var err error
@@ -68,12 +69,12 @@ func readLocks(ctx context.Context, job Job, site *Site, repositories map[string
 			err = searchFile(ctx, &sources, site, s)
 		}
 		if err != nil {
-			return pkglocks.Locked{}, err
+			return lockfile.Locked{}, err
 		}
 	}
 	locked, err := sources.Read(locksOf(job))
 	if err != nil {
-		return pkglocks.Locked{}, refuse("%w", err)
+		return lockfile.Locked{}, refuse("%w", err)
 	}
 	return locked, nil
 }
@@ -81,7 +82,7 @@ func readLocks(ctx context.Context, job Job, site *Site, repositories map[string
 // searchRepository adds a Git repository to the sources that are searched for lock files.
 // pin is the source file that names the repository. A read error is not blamed on the
 // recipe, because git has already verified the repository.
-func searchRepository(ctx context.Context, sources *pkglocks.Sources, job Job, pin attest.Source, repositories map[string]*gitsource.Mirror) error {
+func searchRepository(ctx context.Context, sources *lockfile.Sources, job Job, pin attest.Source, repositories map[string]*gitsource.Mirror) error {
 	name, err := repositoryName(job, pin)
 	if err != nil {
 		return err
@@ -91,7 +92,7 @@ func searchRepository(ctx context.Context, sources *pkglocks.Sources, job Job, p
 
 // searchFile adds the file s to the sources that are searched for lock files. Errors other
 // than those of the file system are blamed on the recipe.
-func searchFile(ctx context.Context, sources *pkglocks.Sources, site *Site, s attest.Source) error {
+func searchFile(ctx context.Context, sources *lockfile.Sources, site *Site, s attest.Source) error {
 	err := sources.AddFile(ctx, s.Name, filepath.Join(site.In, s.Name))
 	if _, isDiskError := errors.AsType[*fs.PathError](err); isDiskError || err == nil {
 		return err

@@ -242,12 +242,12 @@ var errExitStatus = errors.New("build command ended with status")
 func checkExit(result sandbox.Result, tail *tailBuffer) error {
 	switch {
 	case result.TimedOut:
-		return failure(attest.TimedOut, "build timed out after %v", result.Finished.Sub(result.Started).Round(time.Second))
+		return failuref(attest.TimedOut, "build timed out after %v", result.Finished.Sub(result.Started).Round(time.Second))
 	case result.ExitCode != 0 && lacksNetwork.Match(tail.kept):
-		return failure(attest.BuildFailed, "build command ended with status %d after it had tried to use the network, which builds do not have: "+
+		return failuref(attest.BuildFailed, "build command ended with status %d after it had tried to use the network, which builds do not have: "+
 			"the source must contain all that it needs", result.ExitCode)
 	case result.ExitCode != 0:
-		return failure(attest.BuildFailed, "%w %d; see the build log", errExitStatus, result.ExitCode)
+		return failuref(attest.BuildFailed, "%w %d; see the build log", errExitStatus, result.ExitCode)
 	}
 	return nil
 }

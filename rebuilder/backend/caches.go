@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/base/diskspace"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // The back-ends git and golang keep caches, which the rebuilder may delete when disk space
 // is short.
 var (
-	_ diskspace.Cache = git{}
-	_ diskspace.Cache = golang{}
+	_ osfile.DiskCache = git{}
+	_ osfile.DiskCache = golang{}
 )
 
 // CachedPaths returns the entries of the cache of downloaded dependencies, oldest first.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 const (
@@ -44,7 +44,7 @@ func Collect(dir, keep string) (attest.Artifacts, []attest.State, error) {
 func collectRequested(ctx context.Context, job Job, dir, keep string) (attest.Artifacts, []attest.State, error) {
 	return collectArtifacts(dir, keep, func(f *os.File, size int64, name string) (string, error) {
 		file := cancelableReaderAt(ctx, f)
-		kind := outputname.Kind(job.request(), name, file, size)
+		kind := artifactname.Kind(job.request(), name, file, size)
 		return kind, job.admitOutput(ctx, file, size, name, kind)
 	})
 }
@@ -65,10 +65,10 @@ func collectArtifacts(dir, keep string, check checkFile) (attest.Artifacts, []at
 		return nil, nil, err
 	}
 	if len(set) == 0 {
-		return nil, nil, failure(attest.BuildFailed, "%w", attest.ErrNoArtifacts)
+		return nil, nil, failuref(attest.BuildFailed, "%w", attest.ErrNoArtifacts)
 	}
 	if err := set.Check(); err != nil {
-		return nil, nil, failure(attest.BuildFailed, "%w", err)
+		return nil, nil, failuref(attest.BuildFailed, "%w", err)
 	}
 	return set, states, nil
 }
@@ -89,7 +89,7 @@ func collect(dir, keep string, maxFiles int, maxBytes int64, check checkFile) (a
 	// Check the owner's permission bits explicitly. A rebuilder that runs as root could
 	// still read the directory, and would then vote where others cannot.
 	if info.Mode()&0o500 != 0o500 {
-		return nil, nil, failure(attest.BuildFailed, "the build made its output directory unreadable (%v)", info.Mode())
+		return nil, nil, failuref(attest.BuildFailed, "the build made its output directory unreadable (%v)", info.Mode())
 	}
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -127,15 +127,15 @@ func outputNames(root *os.Root, limit int) ([]string, error) {
 		return nil, fmt.Errorf("listing the output directory: %w", err)
 	}
 	if len(entries) > limit {
-		return nil, failure(attest.BuildFailed, "more than %d output files", limit)
+		return nil, failuref(attest.BuildFailed, "more than %d output files", limit)
 	}
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
 		if err := attest.CheckArtifactName(e.Name()); err != nil {
-			return nil, failure(attest.BuildFailed, "output file: %w", err)
+			return nil, failuref(attest.BuildFailed, "output file: %w", err)
 		}
 		if !e.Type().IsRegular() {
-			return nil, failure(attest.BuildFailed, "output %q is not a regular file but %v", e.Name(), e.Type())
+			return nil, failuref(attest.BuildFailed, "output %q is not a regular file but %v", e.Name(), e.Type())
 		}
 		names = append(names, e.Name())
 	}
@@ -147,13 +147,13 @@ func outputNames(root *os.Root, limit int) ([]string, error) {
 // that is empty. It fails if the file is larger than bytesLeft.
 func collectFile(root *os.Root, name, keep string, bytesLeft int64, check checkFile) (attest.Artifact, attest.State, error) {
 	if info, err := root.Lstat(name); err != nil || info.Mode()&0o400 == 0 {
-		return attest.Artifact{}, nil, failure(attest.BuildFailed, "output %q is unreadable", name)
+		return attest.Artifact{}, nil, failuref(attest.BuildFailed, "output %q is unreadable", name)
 	}
 	// O_NONBLOCK keeps a named pipe from blocking the open. The file type is checked again
 	// below, on the opened file.
 	f, err := root.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return attest.Artifact{}, nil, failure(attest.BuildFailed, "opening output: %w", err)
+		return attest.Artifact{}, nil, failuref(attest.BuildFailed, "opening output: %w", err)
 	}
 	defer f.Close()
 	info, err := f.Stat()
@@ -161,10 +161,10 @@ func collectFile(root *os.Root, name, keep string, bytesLeft int64, check checkF
 		return attest.Artifact{}, nil, fmt.Errorf("checking output %q: %w", name, err)
 	}
 	if !info.Mode().IsRegular() {
-		return attest.Artifact{}, nil, failure(attest.BuildFailed, "output %q is not a regular file", name)
+		return attest.Artifact{}, nil, failuref(attest.BuildFailed, "output %q is not a regular file", name)
 	}
 	if info.Size() > bytesLeft {
-		return attest.Artifact{}, nil, failure(attest.BuildFailed, "with %q, the outputs together are larger than the limit", name)
+		return attest.Artifact{}, nil, failuref(attest.BuildFailed, "with %q, the outputs together are larger than the limit", name)
 	}
 	kind, err := check(f, info.Size(), name)
 	if err != nil {

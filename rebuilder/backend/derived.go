@@ -34,7 +34,7 @@ func (r *Report) addDerived(ctx context.Context, rules derive.Rules, dir string)
 		}
 	}
 	if err := r.Artifacts.Check(); err != nil {
-		return failure(attest.BuildFailed, "%w", err)
+		return failuref(attest.BuildFailed, "%w", err)
 	}
 	return nil
 }

@@ -38,15 +38,15 @@ type explained struct {
 // Unwrap implements errors.Unwrap.
 func (e *explained) Unwrap() error { return e.error }
 
-// failure returns a [Failure] with the given outcome and a formatted message.
-func failure(outcome attest.Outcome, format string, args ...any) error {
+// failuref returns a [Failure] with the given outcome and a formatted message.
+func failuref(outcome attest.Outcome, format string, args ...any) error {
 	return &Failure{Outcome: outcome, Err: fmt.Errorf(format, args...)}
 }
 
 // refuse returns the [Failure] for a recipe that no rebuilder can build. Its outcome is
 // [attest.BuildFailed].
 func refuse(format string, args ...any) error {
-	return failure(attest.BuildFailed, "recipe: %w", fmt.Errorf(format, args...))
+	return failuref(attest.BuildFailed, "recipe: %w", fmt.Errorf(format, args...))
 }
 
 // Fault returns a [Failure] for a fault of this machine, with the outcome

@@ -133,12 +133,12 @@ func copyOutputs(ctx context.Context, job Job, site *Site, p *project.Project) e
 	}
 	scratch, err := os.OpenRoot(site.Build)
 	if err != nil {
-		return failure(attest.BuildFailed, "the build made its directory unreadable: %w", err)
+		return failuref(attest.BuildFailed, "the build made its directory unreadable: %w", err)
 	}
 	defer scratch.Close()
 	built, err := scratch.OpenRoot(checkoutDir + "/.") // the dot makes the open fail, not block, if the checkout was replaced by a named pipe
 	if err != nil {
-		return failure(attest.BuildFailed, "the build removed or replaced its checkout: %w", err)
+		return failuref(attest.BuildFailed, "the build removed or replaced its checkout: %w", err)
 	}
 	defer built.Close()
 	paths, err := p.FindOutputs(ctx, built.FS(), job.Source, job.Version)
@@ -146,7 +146,7 @@ func copyOutputs(ctx context.Context, job Job, site *Site, p *project.Project) e
 		return cmp.Or[error](context.Cause(ctx), &Failure{Outcome: attest.BuildFailed, Err: err})
 	}
 	if len(paths) > attest.MaxArtifacts {
-		return failure(attest.BuildFailed, "more than %d output files", attest.MaxArtifacts)
+		return failuref(attest.BuildFailed, "more than %d output files", attest.MaxArtifacts)
 	}
 	bytesLeft := int64(MaxOutputBytes)
 	for _, name := range paths {
@@ -164,7 +164,7 @@ func copyOutputs(ctx context.Context, job Job, site *Site, p *project.Project) e
 func copyOutput(ctx context.Context, built *os.Root, name, dir string, limit int64) (int64, error) {
 	from, err := built.Open(name)
 	if err != nil {
-		return 0, failure(attest.BuildFailed, "opening output: %w", err)
+		return 0, failuref(attest.BuildFailed, "opening output: %w", err)
 	}
 	defer from.Close()
 	info, err := from.Stat()
@@ -172,15 +172,15 @@ func copyOutput(ctx context.Context, built *os.Root, name, dir string, limit int
 		return 0, err
 	}
 	if info.Size() > limit {
-		return 0, failure(attest.BuildFailed, "with %q, the outputs together are larger than the limit", name)
+		return 0, failuref(attest.BuildFailed, "with %q, the outputs together are larger than the limit", name)
 	}
 	// O_EXCL avoids following a symlink that the build may have left there.
 	to, err := os.OpenFile(path.Join(dir, path.Base(name)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	switch {
 	case errors.Is(err, fs.ErrExist):
-		return 0, failure(attest.BuildFailed, "the output %q has the same name as a file that the built-in rules make; rename it in the command", name)
+		return 0, failuref(attest.BuildFailed, "the output %q has the same name as a file that the built-in rules make; rename it in the command", name)
 	case errors.Is(err, fs.ErrPermission):
-		return 0, failure(attest.BuildFailed, "the build made its output directory read-only")
+		return 0, failuref(attest.BuildFailed, "the build made its output directory read-only")
 	case err != nil:
 		return 0, fmt.Errorf("storing output: %w", err)
 	}

@@ -49,7 +49,7 @@ func (r *Report) addChecksums(ctx context.Context, job Job, site *Site, keep str
 // the same checks as an output of the build.
 func (r *Report) addList(ctx context.Context, job Job, name string, listed attest.Artifacts, keep string) error {
 	if _, built := r.Artifacts.Find(name); built {
-		return failure(attest.BuildFailed, "the output %q has the same name as the list of checksums that the rebuilder writes; remove it from outputs, or remove checksums from %s", name, project.FileName)
+		return failuref(attest.BuildFailed, "the output %q has the same name as the list of checksums that the rebuilder writes; remove it from outputs, or remove checksums from %s", name, project.FileName)
 	}
 	list := checksums.Format(listed)
 	a, state, err := attest.HashArtifact(bytes.NewReader(list), name, packaging.File)
@@ -58,7 +58,7 @@ func (r *Report) addList(ctx context.Context, job Job, name string, listed attes
 		err = r.Artifacts.Check()
 	}
 	if err != nil {
-		return failure(attest.BuildFailed, "adding the list of checksums: %w", err)
+		return failuref(attest.BuildFailed, "adding the list of checksums: %w", err)
 	}
 	if err := job.admitOutput(ctx, bytes.NewReader(list), a.Size, name, a.Kind); err != nil || keep == "" {
 		return err
@@ -83,7 +83,7 @@ func listable(files attest.Artifacts, dir string) (attest.Artifacts, error) {
 		_ = f.Close() // it was only read
 	}
 	if listed == nil {
-		return nil, failure(attest.BuildFailed, "the list of checksums would be empty, since it leaves out rpm packages and EFI programs; remove checksums from %s", project.FileName)
+		return nil, failuref(attest.BuildFailed, "the list of checksums would be empty, since it leaves out rpm packages and EFI programs; remove checksums from %s", project.FileName)
 	}
 	return listed, nil
 }

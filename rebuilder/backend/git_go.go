@@ -59,7 +59,7 @@ func (d GoDownloads) fetch(ctx context.Context, site *Site, m *gomodules.Module,
 		return nil, &Failure{Outcome: attest.BuildFailed, Err: err}
 	// The servers sent files that do not match their checksums, which fails the build.
 	case isMissing && fetch.All(err, fetch.ErrMismatch):
-		return nil, failure(attest.BuildFailed, "%s", missing.Remedy) // this message is published, and err would name the proxies
+		return nil, failuref(attest.BuildFailed, "%s", missing.Remedy) // this message is published, and err would name the proxies
 	case isMissing: // retried later, since a proxy may get a new version late
 		return nil, &Failure{Outcome: attest.FetchFailed, Err: &explained{err, because(attest.CauseDownload, missing.Remedy)}}
 	case errors.Is(err, gomodules.ErrSettings):

@@ -23,8 +23,8 @@ func checkHistorySufficed(site *Site) error {
 	case !missed:
 		return nil
 	case site.checkout.FullHistory:
-		return failure(attest.BuildFailed, "the build asked git for files of earlier commits of a submodule, which history: full does not provide; remove that call")
+		return failuref(attest.BuildFailed, "the build asked git for files of earlier commits of a submodule, which history: full does not provide; remove that call")
 	}
-	return failure(attest.BuildFailed, "the build asked git for files of earlier commits (as git log --stat does), which requires history: full in %s; "+
+	return failuref(attest.BuildFailed, "the build asked git for files of earlier commits (as git log --stat does), which requires history: full in %s; "+
 		"add that setting, or remove the call", project.FileName)
 }

@@ -82,5 +82,5 @@ func networkFailure(tail []byte) error {
 	if !lacksNetwork.Match(tail) && !lacksLocked.Match(tail) {
 		return nil
 	}
-	return failure(attest.BuildFailed, triedNetwork+"; under locks in %s, name a lock file that has all its dependencies, or add what it downloads to inputs or packages", project.FileName)
+	return failuref(attest.BuildFailed, triedNetwork+"; under locks in %s, name a lock file that has all its dependencies, or add what it downloads to inputs or packages", project.FileName)
 }

@@ -186,7 +186,7 @@ func (g golang) Fetch(ctx context.Context, job Job, site *Site) (Inputs, error) 
 	if !result.OK() {
 		// go reports an unreachable proxy and a nonexistent package in the same way. So
 		// report a failed download, which does not blame the source.
-		return nil, failure(attest.FetchFailed, "go found no modules to build: %s", lastLine(goOutput.String()))
+		return nil, failuref(attest.FetchFailed, "go found no modules to build: %s", lastLine(goOutput.String()))
 	}
 	download := filepath.Join(dir, "mod", "cache", "download")
 	return importModules(download, filepath.Join(site.In, "proxy"), job)

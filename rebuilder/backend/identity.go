@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // The policy restricts which source names a publisher may request, but it can check only
@@ -67,7 +67,7 @@ func (j Job) checkOutput(f io.ReaderAt, size int64, name, kind string) error {
 	case errors.As(err, &unreadable):
 		return err // the disk's fault, not the package's
 	case err != nil:
-		return failure(attest.BuildFailed, "output %q is damaged, or is no valid %s file: %w", name, kind, err)
+		return failuref(attest.BuildFailed, "output %q is damaged, or is no valid %s file: %w", name, kind, err)
 	}
 	if err := description.Check(name, j.request()); err != nil {
 		return contradicted(err)
@@ -75,7 +75,7 @@ func (j Job) checkOutput(f io.ReaderAt, size int64, name, kind string) error {
 	// The policy reserves file names for a source by patterns. The pattern for hello
 	// matches hello_1.0_amd64.deb, but not hello_amd64.deb. So if the file name lacks the
 	// version, check the package's own name instead.
-	if fits, hasVersion := tagpackage.Package(description).FitsName(name); fits && !hasVersion {
+	if fits, hasVersion := pkgname.Package(description).FitsName(name); fits && !hasVersion {
 		return j.checkReserved(description.Name)
 	}
 	return nil

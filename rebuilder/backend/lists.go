@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/format/checksums"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
@@ -26,7 +26,7 @@ func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string
 	scope := checksums.PlainLists
 	remedy := "list only the files that are released"
 	switch {
-	case tagpackage.Applies(job.Recipe):
+	case pkgname.FollowsTag(job.Recipe):
 		scope = checksums.AllText
 		remedy = "replace the list by checksums: NAME in " + project.FileName
 	case noVote: // no vote is cast, and earlier releases must stay rebuildable
@@ -47,6 +47,6 @@ func checkLists(ctx context.Context, job Job, files attest.Artifacts, dir string
 	}
 	// In a failure's message, the text after "; " is shown as advice. The source must not
 	// be able to write that.
-	return failure(attest.BuildFailed, "%s; %s, or put the list into an archive if it describes other files",
+	return failuref(attest.BuildFailed, "%s; %s, or put the list into an archive if it describes other files",
 		strings.ReplaceAll(err.Error(), ";", ","), remedy)
 }

@@ -38,12 +38,12 @@ func importModules(download, proxy string, job Job) (Inputs, error) {
 		}
 		found = true
 		if in.SHA256 != source.SHA256 || in.Size != source.Size {
-			return nil, failure(attest.FetchFailed, "zip file of %s@%s has SHA-256 %v and %d bytes, not the recipe's %v and %d",
+			return nil, failuref(attest.FetchFailed, "zip file of %s@%s has SHA-256 %v and %d bytes, not the recipe's %v and %d",
 				p["module"], p["version"], in.SHA256, in.Size, source.SHA256, source.Size)
 		}
 	}
 	if !found {
-		return nil, failure(attest.FetchFailed, "go downloaded no zip file of %s@%s", p["module"], p["version"])
+		return nil, failuref(attest.FetchFailed, "go downloaded no zip file of %s@%s", p["module"], p["version"])
 	}
 	// The go command fetches the list of versions to warn of retractions. Versions after
 	// the recipe's do not concern the build, so the list has just that version.
@@ -97,7 +97,7 @@ func checkSums(inputs Inputs, mainZip, proxy string, sums map[string]string) err
 		}
 		sum, err := dirhash.HashZip(filepath.Join(proxy, filepath.FromSlash(in.Name)), dirhash.Hash1)
 		if err != nil {
-			return failure(attest.FetchFailed, "reading %s: %w", in.Name, err)
+			return failuref(attest.FetchFailed, "reading %s: %w", in.Name, err)
 		}
 		in.Sum = sum
 		if in.Name == mainZip {
@@ -106,9 +106,9 @@ func checkSums(inputs Inputs, mainZip, proxy string, sums map[string]string) err
 		switch sums[in.Name] {
 		case sum:
 		case "":
-			return failure(attest.BuildFailed, "go.sum of the module does not pin %s", in.Name)
+			return failuref(attest.BuildFailed, "go.sum of the module does not pin %s", in.Name)
 		default:
-			return failure(attest.FetchFailed, "%s has sum %s, but go.sum has %s", in.Name, sum, sums[in.Name])
+			return failuref(attest.FetchFailed, "%s has sum %s, but go.sum has %s", in.Name, sum, sums[in.Name])
 		}
 	}
 	return nil
@@ -120,7 +120,7 @@ func checkSums(inputs Inputs, mainZip, proxy string, sums map[string]string) err
 func readGoSum(zipFile, member string) (map[string]string, error) {
 	z, err := zip.OpenReader(zipFile)
 	if err != nil {
-		return nil, failure(attest.FetchFailed, "opening the module's zip file: %w", err)
+		return nil, failuref(attest.FetchFailed, "opening the module's zip file: %w", err)
 	}
 	defer z.Close()
 	sums := map[string]string{}
@@ -129,12 +129,12 @@ func readGoSum(zipFile, member string) (map[string]string, error) {
 		return sums, nil
 	}
 	if err != nil {
-		return nil, failure(attest.BuildFailed, "opening go.sum: %w", err)
+		return nil, failuref(attest.BuildFailed, "opening go.sum: %w", err)
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, gomodules.MaxSumBytes+1))
 	if err != nil || len(data) > gomodules.MaxSumBytes {
-		return nil, failure(attest.BuildFailed, "go.sum is unreadable or larger than %d bytes", gomodules.MaxSumBytes)
+		return nil, failuref(attest.BuildFailed, "go.sum is unreadable or larger than %d bytes", gomodules.MaxSumBytes)
 	}
 	for f := range gomodules.Sums(data) {
 		sums[f.Name()] = f.Sum
@@ -148,7 +148,7 @@ func readGoSum(zipFile, member string) (map[string]string, error) {
 func copyModules(download, proxy string) (Inputs, error) {
 	root, err := os.OpenRoot(download)
 	if err != nil {
-		return nil, failure(attest.FetchFailed, "go left no download cache: %w", err)
+		return nil, failuref(attest.FetchFailed, "go left no download cache: %w", err)
 	}
 	defer root.Close()
 	var inputs Inputs
@@ -172,7 +172,7 @@ func copyModules(download, proxy string) (Inputs, error) {
 		inputs = append(inputs, in)
 		total += in.Size
 		if total > gomodules.MaxBytes || len(inputs) > gomodules.MaxFiles {
-			return failure(attest.FetchFailed, "the modules exceed the limit of %d files or %d bytes", gomodules.MaxFiles, int64(gomodules.MaxBytes))
+			return failuref(attest.FetchFailed, "the modules exceed the limit of %d files or %d bytes", gomodules.MaxFiles, int64(gomodules.MaxBytes))
 		}
 		return nil
 	})

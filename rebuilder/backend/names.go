@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // checkName returns a build failure if the output called name has the form of a qualified
@@ -17,18 +17,18 @@ import (
 // A qualified name, such as hello@1.2@amd64@SHA256SUMS, identifies a file whose short name
 // (SHA256SUMS) can occur in every release. Only the rebuilder may form one.
 func (j Job) checkName(name, kind string) error {
-	if outputname.IsQualified(name) {
-		return failure(attest.BuildFailed, "the name of the output %q has the reserved form SOURCE@VERSION@ARCHITECTURE@NAME; rename the file", name)
+	if artifactname.IsQualified(name) {
+		return failuref(attest.BuildFailed, "the name of the output %q has the reserved form SOURCE@VERSION@ARCHITECTURE@NAME; rename the file", name)
 	}
-	return j.checkReserved(outputname.Decided(j.request(), name, kind))
+	return j.checkReserved(artifactname.Decided(j.request(), name, kind))
 }
 
 // qualifyNames renames the artifacts to the names that appear in the vote, see
-// [outputname.DecidedSet]. If keep is not empty, it also renames their copies in that
+// [artifactname.DecidedSet]. If keep is not empty, it also renames their copies in that
 // directory.
 func (r *Report) qualifyNames(job Job, keep string) error {
 	var renamed Report
-	for i, a := range outputname.DecidedSet(job.request(), r.Artifacts) {
+	for i, a := range artifactname.DecidedSet(job.request(), r.Artifacts) {
 		renamed.insert(a, r.States[i])
 		// Derived values, which the rebuilder computes from an output, have no copy to
 		// rename.

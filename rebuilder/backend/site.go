@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/source/pkglocks"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -45,7 +45,7 @@ type Site struct {
 	checkout *checkout
 	// locked describes the files that Fetch of the archlinux back-end downloaded for the
 	// build's tools. It may be nil.
-	locked *pkglocks.Locked
+	locked *lockfile.Locked
 	// scratch is the path at which commands see Build.
 	scratch string
 	// toolchain is the job's Go toolchain in In, or nil if the job has none.

@@ -5,7 +5,7 @@ import (
 	"unicode"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/diffoscope"
+	"github.com/reprosign/reprosign/internal/format/builddiff"
 )
 
 // reportText returns the report of a comparison: note, followed by printed, which is
@@ -20,10 +20,10 @@ func reportText(note string, printed []byte, truncated bool) []byte {
 		text = append([]byte(note+"\n"), printed...)
 	}
 	text = clean(text)
-	if room := bus.MaxComparison - len(diffoscope.CutNote); truncated || len(text) > room {
+	if room := bus.MaxComparison - len(builddiff.CutNote); truncated || len(text) > room {
 		text = text[:min(len(text), room)]
 		text = text[:bytes.LastIndexByte(text, '\n')+1] // drop the incomplete last line
-		return append(text, diffoscope.CutNote...)
+		return append(text, builddiff.CutNote...)
 	}
 	return text
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/test/sandboxtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder/roots"
@@ -128,7 +128,7 @@ func newTestArchive(t *testing.T, packages map[string]content, packed ...string)
 	basic, err := baseSystem()
 	testkit.Check(t, err)
 	debs, a := t.TempDir(), &testArchive{dir: t.TempDir(), date: time.Now(), indexes: map[attest.Digest][]byte{}}
-	r, err := repository.Open(a.dir, policy.IndexApt, "trixie")
+	r, err := repodir.Open(a.dir, policy.IndexApt, "trixie")
 	testkit.Check(t, err)
 	defer r.Close()
 	add := func(err error, deb string) {

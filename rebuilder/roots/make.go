@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/durable"
-	"github.com/reprosign/reprosign/internal/base/workdir"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -108,7 +108,7 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(d
 	if err != nil {
 		return err
 	}
-	dir, err := workdir.MkdirTemp(filepath.Join(s.cfg.Dir, rootsDir), tempRootPrefix)
+	dir, err := osfile.MakeWorkDir(filepath.Join(s.cfg.Dir, rootsDir), tempRootPrefix)
 	if err != nil {
 		return err
 	}

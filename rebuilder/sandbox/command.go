@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/bubblewrap"
+	"github.com/reprosign/reprosign/rebuilder/sandbox/bubblewrap"
 )
 
 // Names of the fixed world inside (publishing reference §1: what must be equal for outputs to be equal).

@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/bubblewrap"
+	"github.com/reprosign/reprosign/rebuilder/sandbox/bubblewrap"
 )
 
 // These shell scripts run under [runAsRoot]. $1 is the new root directory, and $2 is the

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/base/workdir"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // Between two looks at what a build wrote: at least diskInterval, and so much that looking takes a small part of the time.
@@ -26,7 +26,7 @@ func watchDisk(ctx context.Context, dirs []string, limit int64, interval time.Du
 			}
 			began := time.Now()
 			// A tree that changes while it is walked is the normal case: what cannot be read now is counted at the end.
-			if used, _ := workdir.DiskUse(dirs...); used > limit {
+			if used, _ := osfile.DiskUse(dirs...); used > limit {
 				close(full)
 				return
 			}

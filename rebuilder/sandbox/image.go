@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/bubblewrap"
+	"github.com/reprosign/reprosign/rebuilder/sandbox/bubblewrap"
 )
 
 // ErrNoShell means that a container image cannot run any command.

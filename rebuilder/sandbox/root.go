@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/bubblewrap"
-	"github.com/reprosign/reprosign/internal/base/workdir"
+	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/rebuilder/sandbox/bubblewrap"
 )
 
 // ErrNoRoots means that commands cannot have a root directory of their own here.
@@ -156,7 +156,7 @@ func (s *Slot) rootArgs(top string, spec Spec) ([]string, error) {
 // files belong to subordinate uids.
 func RemoveRoot(ctx context.Context, dir string) error {
 	if os.Geteuid() == 0 {
-		return workdir.Remove(dir)
+		return osfile.RemoveWorkDir(dir)
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {

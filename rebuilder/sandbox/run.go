@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/workdir"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // logGrace is how long the log may stay open after every process is dead. Only a process that escaped the sandbox can hold
@@ -97,7 +97,7 @@ func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 	if !<-begun && !result.TimedOut {
 		return result, startFailure(spec, result.ExitCode, log.heard)
 	}
-	if used, err := workdir.DiskUse(spec.written()...); err != nil {
+	if used, err := osfile.DiskUse(spec.written()...); err != nil {
 		return result, fmt.Errorf("measuring what the build wrote: %w", err)
 	} else if used > spec.Limits.DiskBytes {
 		result.OverDisk = true

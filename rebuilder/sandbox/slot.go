@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/durable"
-	"github.com/reprosign/reprosign/internal/base/workdir"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // Slot is the place of one build: a directory of the host that no other build shares and, at levels uid and bwrap, a uid
@@ -56,7 +56,7 @@ func (b *Sandbox) Acquire(ctx context.Context) (*Slot, error) {
 // makeDirs gives the build's group passage through the slot's directory but no say over the names in it: a build must not
 // be able to put a symbolic link in the place of its output directory.
 func (s *Slot) makeDirs() error {
-	dir, err := workdir.MkdirTemp(s.box.cfg.WorkDir, buildPrefix)
+	dir, err := osfile.MakeWorkDir(s.box.cfg.WorkDir, buildPrefix)
 	if err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (s *Slot) Level() attest.Isolation { return s.box.level }
 func (s *Slot) Close() error {
 	var errs []error
 	if s.dir != "" {
-		if err := workdir.Remove(s.dir); err != nil {
+		if err := osfile.RemoveWorkDir(s.dir); err != nil {
 			errs = append(errs, fmt.Errorf("removing build directory: %w", err))
 		}
 		s.dir = ""
@@ -172,7 +172,7 @@ func removeAbandoned(ctx context.Context, cfg Config) error {
 		if err != nil {
 			continue // in use
 		}
-		errs = append(errs, endAbandoned(ctx, cfg.LockDir, dir), workdir.Remove(dir), lock.Close())
+		errs = append(errs, endAbandoned(ctx, cfg.LockDir, dir), osfile.RemoveWorkDir(dir), lock.Close())
 	}
 	return errors.Join(errs...)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/bubblewrap"
+	"github.com/reprosign/reprosign/rebuilder/sandbox/bubblewrap"
 )
 
 // checkSockets returns an error if a command could connect to one of Config.Sockets, the

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
-	"github.com/reprosign/reprosign/internal/base/workdir"
+	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // claimGrace is how long to wait for the [uidClaim] of a dead rebuilder to end. The kernel
@@ -157,7 +157,7 @@ func removeShared(uid uint32) error {
 		for _, e := range entries {
 			var stat unix.Stat_t
 			if name := filepath.Join(dir, e.Name()); unix.Lstat(name, &stat) == nil && stat.Uid == uid {
-				errs = append(errs, workdir.Remove(name))
+				errs = append(errs, osfile.RemoveWorkDir(name))
 			}
 		}
 	}

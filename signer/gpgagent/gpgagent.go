@@ -21,7 +21,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/base/input"
 	"github.com/reprosign/reprosign/internal/keys/pin"
 	"github.com/reprosign/reprosign/signer/key"
 )
@@ -193,9 +193,9 @@ func (d *Device) Close() error {
 // with and without surrounding white space.
 func (d *Device) readPIN(storage keyStorage) (secret []byte, others [][]byte, err error) {
 	saved, err := d.config.PIN()
-	candidates := secrettext.Passphrases(saved)
+	candidates := input.Passphrases(saved)
 	if err == nil && storage.token {
-		secret, err = secrettext.PIN(saved)
+		secret, err = input.PIN(saved)
 		candidates = [][]byte{secret}
 	}
 	candidates = slices.DeleteFunc(candidates, func(p []byte) bool { return len(p) > MaxPIN })

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/base/input"
 	"github.com/reprosign/reprosign/internal/keys/cryptoki"
 	"github.com/reprosign/reprosign/internal/keys/pin"
 	"github.com/reprosign/reprosign/signer/key"
@@ -115,7 +115,7 @@ func (d *Device) readPIN() ([]byte, error) {
 	}
 	secret, err := d.config.PIN()
 	if err == nil {
-		secret, err = secrettext.PIN(secret)
+		secret, err = input.PIN(secret)
 	}
 	if err != nil {
 		// Not ErrMisconfigured, so that the signer waits instead of treating its keys as

@@ -11,7 +11,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/base/input"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -52,7 +52,7 @@ func readKey(root *os.Root, name string) (crypto.Signer, error) {
 }
 
 // readSecret reads the file name, which must be a regular file with mode 0600, and returns
-// its content as [secrettext.Clean] normalizes it. It checks the open file and not the
+// its content as [input.CleanSecret] normalizes it. It checks the open file and not the
 // path, so that the file cannot be swapped between the check and the read.
 func readSecret(root *os.Root, name string) ([]byte, error) {
 	file, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // so that opening a FIFO does not block
@@ -78,7 +78,7 @@ func readSecret(root *os.Root, name string) ([]byte, error) {
 	if len(data) > maxKeyFileBytes {
 		return nil, errors.New(name + " is too large for a key file")
 	}
-	text, err := secrettext.Clean(data)
+	text, err := input.CleanSecret(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // Sound is a test case for valid evidence, which every implementation of the verifier must
@@ -40,7 +40,7 @@ func (s Sound) Case(tb testing.TB) (b *evidence.Bundle, trust evidence.Trust, na
 	if s.Trust != nil {
 		trust = s.Trust(tb, w)
 	}
-	return b, trust, outputname.Short(r.Artifacts[0].Name), r.Files[0]
+	return b, trust, artifactname.Short(r.Artifacts[0].Name), r.Files[0]
 }
 
 // allowOneDissent lets one operator dissent, that is, vote for other files than the rest.

@@ -14,8 +14,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"golang.org/x/term"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // Console prints a command's results on standard output, and its diagnostics on standard
@@ -113,9 +113,9 @@ func (c *Console) PrintStep(word, text string) {
 }
 
 // PrintNotes writes caveats, the warnings that accompany a verification result, to standard
-// output as notes. It omits those that [level.Shorten] finds redundant.
+// output as notes. It omits those that [policy.ShortenLevel] finds redundant.
 func (c *Console) PrintNotes(caveats []string) {
-	for _, caveat := range level.Shorten(caveats) {
+	for _, caveat := range policy.ShortenLevel(caveats) {
 		c.PrintStep("note", caveat)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -23,21 +23,21 @@ func checkRequired(s settings.Signer) error {
 	if len(s.Certificates) > 0 {
 		certificate = s.Certificates[0].File
 	}
-	return program.CheckRequired(
-		program.Required{Setting: "name", Value: s.Name, What: "the signer's statement key in the policy"},
-		program.Required{Setting: "policy", Value: s.Policy, What: "the file with the pinned, signed policy"},
-		program.Required{Setting: "key", Value: s.Key, What: "the file with the statement key"},
-		program.Required{Setting: "state", Value: s.State, What: "the directory for the signer's state"},
-		program.Required{Setting: "nats.url", Value: s.NATS.URL, What: "the address of the message bus"},
-		program.Required{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
-		program.Required{Setting: "nethsm.url", Value: deviceLocation(s), What: "the address of the NetHSM; for development, set softkey.directory"},
-		program.Required{Setting: "certificate.file", Value: certificate, What: "the OpenPGP certificate to sign with, in a table [[certificate]]; reprosign-signer certify creates one"},
+	return daemon.CheckRequired(
+		daemon.Required{Setting: "name", Value: s.Name, What: "the signer's statement key in the policy"},
+		daemon.Required{Setting: "policy", Value: s.Policy, What: "the file with the pinned, signed policy"},
+		daemon.Required{Setting: "key", Value: s.Key, What: "the file with the statement key"},
+		daemon.Required{Setting: "state", Value: s.State, What: "the directory for the signer's state"},
+		daemon.Required{Setting: "nats.url", Value: s.NATS.URL, What: "the address of the message bus"},
+		daemon.Required{Setting: "nats.seed", Value: s.NATS.Seed, What: "the file with the nkey seed"},
+		daemon.Required{Setting: "nethsm.url", Value: deviceLocation(s), What: "the address of the NetHSM; for development, set softkey.directory"},
+		daemon.Required{Setting: "certificate.file", Value: certificate, What: "the OpenPGP certificate to sign with, in a table [[certificate]]; reprosign-signer certify creates one"},
 	)
 }
 
 // Check checks whether a signer could start with the settings s, and reports each result to
 // c.
-func Check(ctx context.Context, c *program.Checkup, s settings.Signer) {
+func Check(ctx context.Context, c *daemon.Checkup, s settings.Signer) {
 	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
 	}
@@ -86,7 +86,7 @@ func checkCertificate(ctx context.Context, device key.Device, configured setting
 	if err != nil {
 		return "", err
 	}
-	checkCtx, cancel := context.WithTimeout(ctx, program.CheckTime)
+	checkCtx, cancel := context.WithTimeout(ctx, daemon.CheckTime)
 	defer cancel()
 	k, err := device.Open(checkCtx, configured.Key)
 	if err != nil {

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/reprosign/reprosign/cmd/internal/keyprogram"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/keyprogram"
 )
 
 // openKeyProgram returns a signing device that reaches a key service, such as Vault, by

@@ -6,15 +6,15 @@ import (
 	"log/slog"
 
 	"github.com/reprosign/reprosign/internal/base/config"
-	"github.com/reprosign/reprosign/internal/base/secrettext"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/base/input"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
 // Serve finds a device's metrics by a type assertion to this interface.
-var _ program.Measured = (*nethsm.Device)(nil)
+var _ daemon.Measured = (*nethsm.Device)(nil)
 
 // netHSMDevice adds methods to the settings of a NetHSM, a signing device on the network.
 type netHSMDevice settings.NetHSM
@@ -59,12 +59,12 @@ func (s netHSMDevice) readPassphrase() (string, error) {
 // passphrase. parsePassphrase then joins the first two readings with [nethsm.Changing], so
 // that the client tries both.
 func parsePassphrase(saved []byte) string {
-	whole := string(secrettext.Whole(saved))
+	whole := string(input.WholeSecret(saved))
 	// While the passphrase is being changed, the file already holds such a pair.
 	if _, next := nethsm.SplitChanging(whole); next != "" {
 		return whole
 	}
-	possible := secrettext.ForNetHSM(saved)
+	possible := input.NetHSMPassphrase(saved)
 	if len(possible) == 1 {
 		return possible[0]
 	}

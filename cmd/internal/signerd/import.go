@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
-	"github.com/reprosign/reprosign/internal/base/prompt"
+	"github.com/reprosign/reprosign/internal/base/input"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/signer/nethsm/ceremony"
+	"github.com/reprosign/reprosign/signer/nethsm"
 )
 
 // Import holds the operator's options for importing an existing OpenPGP key into a NetHSM.
@@ -58,7 +58,7 @@ func (i Import) Run(ctx context.Context, environ []string, stdout, stderr io.Wri
 		return err
 	}
 	existing.Describe(stderr)
-	session, err := ceremony.Enter(ceremony.Users{Operator: operatorConfig, Admin: i.Admin, Record: m.Ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
+	session, err := nethsm.Enter(nethsm.Users{Operator: operatorConfig, Admin: i.Admin, Record: m.Ceremony(stdout).Record, AdminPassphrase: func() (string, error) {
 		text, err := readPassphrase(ctx, i.AdminPassphrase, "admin-passphrase", "Passphrase of "+i.Admin+" on the device")
 		return parsePassphrase(text), err
 	}})
@@ -113,8 +113,8 @@ func readPassphrase(ctx context.Context, file, flag, question string) ([]byte, e
 		}
 		return config.ReadPassphraseFile(file)
 	}
-	text, err := prompt.Secret(ctx, question)
-	if errors.Is(err, prompt.ErrNoTerminal) {
+	text, err := input.AskSecret(ctx, question)
+	if errors.Is(err, input.ErrNoTerminal) {
 		return nil, fmt.Errorf("no terminal to ask for a passphrase, and no file named with --passphrase or --admin-passphrase: %w", err)
 	}
 	return text, err

@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -39,7 +39,7 @@ type Machine struct {
 func OpenMachine(file string, environ []string, stderr io.Writer) (*Machine, error) {
 	s, err := config.Load(config.Source{File: file, Environ: environ}, Defaults())
 	if err != nil {
-		return nil, &program.UsageError{Err: err}
+		return nil, &daemon.UsageError{Err: err}
 	}
 	// Settings can name a secret as a systemd credential, which only the service receives.
 	// A command that is run by hand reads the file from which the unit loads that

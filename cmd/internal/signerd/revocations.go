@@ -5,7 +5,6 @@ import (
 
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/service/revocations"
 )
 
 // currentKeys returns a function that reads the OpenPGP keys from the settings. While the
@@ -30,9 +29,9 @@ func (e *examiner) examineRevocations(ctx context.Context, keys []signingkey.Key
 		return nil // examineLog reports that the copy of the log does not respond.
 	}
 	var findings []health.Finding
-	for _, r := range revocations.FindUnlogged(keys, signingkey.State(e.settings.State), logged) {
+	for _, r := range FindUnlogged(keys, signingkey.State(e.settings.State), logged) {
 		findings = append(findings, health.Finding{
-			Level: health.Problem, Topic: health.Certificate, Name: "revocation of " + r.Fingerprint, Advice: revocations.UnloggedAdvice,
+			Level: health.Problem, Topic: health.Certificate, Name: "revocation of " + r.Fingerprint, Advice: UnloggedAdvice,
 			Text: "the revocation of certificate " + r.Fingerprint + " is not in the log yet, so other signers may still sign with its key",
 		})
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/keys/revoked"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/internal/service/revocations"
 	"github.com/reprosign/reprosign/internal/test/signertest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -38,7 +37,7 @@ func (in *installation) carryOnce(t *testing.T, logged ...translog.RevocationFac
 
 func (in *installation) carryBeside(t *testing.T, l logCopy) (sent []bus.Revocation) {
 	t.Helper()
-	c := revocations.Carrier{
+	c := RevocationCarrier{
 		Keys: currentKeys(watchSettings(config.Source{File: in.Settings}), nil), State: signingkey.State(in.Path("state")), Ledger: l,
 		Send: func(_ context.Context, r bus.Revocation) error {
 			sent = append(sent, r)

@@ -8,9 +8,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/service/keyhealth"
-	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/signer/key"
 )
 
@@ -83,7 +83,7 @@ func checkSecureBoot(ctx context.Context, device key.Device, uses signingkey.Use
 	if err != nil {
 		return "", err
 	}
-	within, cancel := context.WithTimeout(ctx, program.CheckTime)
+	within, cancel := context.WithTimeout(ctx, daemon.CheckTime)
 	defer cancel()
 	if _, err := openCertified(within, device, uses, entry.ID, c); err != nil {
 		return "", err

@@ -16,9 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/service/program"
-	"github.com/reprosign/reprosign/internal/service/revocations"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -35,7 +34,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 	if err != nil {
 		return err
 	}
-	p, err := program.New(s.Log, s.Listen)
+	p, err := daemon.New(s.Log, s.Listen)
 	if err != nil {
 		return err
 	}
@@ -66,7 +65,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 			return err
 		}
 		defer device.Close()
-		if counted, ok := device.(program.Measured); ok {
+		if counted, ok := device.(daemon.Measured); ok {
 			p.Measure(counted)
 		}
 		deviceReady(checkDevice(device, s.Certificates))
@@ -115,7 +114,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		examiner := newExaminer(s, file, statementKey.VerifierKey, device, logCopy, service)
 		// The carrier submits the revocations in the signer's files to the log. Prepare
 		// copies the ledger's revocations into these files, and must precede logCopy.Run.
-		carrier := revocations.Carrier{Keys: currentKeys(file, keyUses(s).OpenPGP), State: state, Ledger: logCopy, Send: conn.LogRevocation, Log: p.Log}
+		carrier := RevocationCarrier{Keys: currentKeys(file, keyUses(s).OpenPGP), State: state, Ledger: logCopy, Send: conn.LogRevocation, Log: p.Log}
 		carrier.Prepare(ctx)
 
 		// Start the background tasks. The first one that fails stops the others.

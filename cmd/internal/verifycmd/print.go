@@ -3,10 +3,10 @@ package verifycmd
 import (
 	"fmt"
 
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // FileDocument is the JSON output for a file or a tag.
@@ -82,9 +82,9 @@ func (p Program) printChecks(r *verify.Result, first bool) {
 	default:
 		once := ""
 		if r.Comparison == verify.BuiltOnce {
-			once = "; " + reproduced.BuiltOnce
+			once = "; " + policy.BuiltOnce
 		}
-		p.Printf("%s: %s of %s %s %s (%s)%s%s", Verdict(r.Unwitnessed()), outputname.Short(r.Artifact.Name), r.Source, r.Version, r.Architecture, r.Suite, policySuffix, once)
+		p.Printf("%s: %s of %s %s %s (%s)%s%s", Verdict(r.Unwitnessed()), artifactname.Short(r.Artifact.Name), r.Source, r.Version, r.Architecture, r.Suite, policySuffix, once)
 	}
 }
 
@@ -104,9 +104,9 @@ func BuiltOnce(n, files int) string {
 	case n == 0:
 		return ""
 	case n < files:
-		return fmt.Sprintf("; %d of them %s", n, reproduced.BuiltOnce)
+		return fmt.Sprintf("; %d of them %s", n, policy.BuiltOnce)
 	}
-	return "; " + reproduced.BuiltOnce
+	return "; " + policy.BuiltOnce
 }
 
 // ApprovedVerdict is like [Verdict] for an approved file or tag. Its wording differs, so

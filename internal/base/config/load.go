@@ -16,7 +16,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // FileVariable is the environment variable that names the configuration file of the command

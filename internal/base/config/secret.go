@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/durable"
-	"github.com/reprosign/reprosign/internal/base/secrettext"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/base/input"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 var ErrExposed = errors.New("others can read it")
 
 // ReadSecretFile returns the content of a file with a key or a similar secret, normalized
-// by [secrettext.Clean]. path is one of these:
+// by [input.CleanSecret]. path is one of these:
 //
 //   - a regular file or a pipe that only its owner can access
 //   - "-" for standard input, which must be such a file or pipe
@@ -44,8 +44,8 @@ func ReadSecretFile(path string) ([]byte, error) {
 }
 
 // ReadPassphraseFile is like [ReadSecretFile], but does not normalize the content, because
-// every byte of a passphrase or PIN may matter. Pass the result to [secrettext.Passphrases]
-// or [secrettext.PIN]. It refuses the same files as [savedtext.Normalize].
+// every byte of a passphrase or PIN may matter. Pass the result to [input.Passphrases]
+// or [input.PIN]. It refuses the same files as [savedtext.Normalize].
 func ReadPassphraseFile(path string) ([]byte, error) {
 	saved, err := readSecret(path, neverPublic)
 	if err != nil {
@@ -62,14 +62,14 @@ func ReadPassphraseFile(path string) ([]byte, error) {
 
 func neverPublic([]byte) bool { return false }
 
-// readCleaned is [readSecret] followed by [secrettext.Clean].
+// readCleaned is [readSecret] followed by [input.CleanSecret].
 func readCleaned(path string, isPublic func([]byte) bool) ([]byte, error) {
 	saved, err := readSecret(path, isPublic)
 	if err != nil {
 		return nil, err
 	}
 	defer clear(saved)
-	text, err := secrettext.Clean(saved)
+	text, err := input.CleanSecret(saved)
 	if err != nil {
 		return nil, fmt.Errorf("reading a secret: %s: %w", path, err)
 	}
@@ -120,15 +120,15 @@ func readSecret(path string, isPublic func([]byte) bool) ([]byte, error) {
 		return nil, fmt.Errorf("reading a secret: %s has mode %04o, %w: replace the secret, or if you are sure that nobody has read it, run chmod 600 %s", path, mode, ErrExposed, path)
 	}
 	// A file with nothing but a line break counts as empty.
-	if len(secrettext.Whole(data)) == 0 {
+	if len(input.WholeSecret(data)) == 0 {
 		return nil, fmt.Errorf("reading a secret: %s %w", path, errEmpty)
 	}
 	return data, nil
 }
 
-// isPublicText reports whether isPublic accepts saved after [secrettext.Clean].
+// isPublicText reports whether isPublic accepts saved after [input.CleanSecret].
 func isPublicText(saved []byte, isPublic func([]byte) bool) bool {
-	text, err := secrettext.Clean(saved)
+	text, err := input.CleanSecret(saved)
 	return err == nil && isPublic(text)
 }
 

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/base/proxy/proxytest"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -32,10 +32,10 @@ func TestATunnelLeadsToItsTarget(t *testing.T) {
 }
 
 func TestARefusalNamesItsReasonAndNoCredentials(t *testing.T) {
-	away := boxtest.Address(t)
+	away := postgrestest.Address(t)
 	good := proxytest.Start(t, away).String()
 	for _, c := range []struct{ proxy, target, want string }{
-		{good, boxtest.Address(t), "refuses to connect to"},
+		{good, postgrestest.Address(t), "refuses to connect to"},
 		{good, away, "cannot reach " + away},
 		{strings.Replace(good, "@", "x@", 1), away, "no user and password that it accepts"},
 		{proxytest.URL(away).String(), away, "accepts no connections"},

@@ -10,8 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 const (
@@ -69,7 +68,7 @@ func CanonicalJSON(data []byte) ([]byte, error) {
 // damaged rewords a syntax error of the decoder. The result quotes no value, because the
 // file may hold a secret.
 func damaged(err error) error {
-	cause := attest.CleanReason(jsonerror.Plain(err).Error())
+	cause := attest.CleanReason(savedtext.PlainJSONError(err).Error())
 	return failure.Mark(fmt.Errorf("%w: %s; %s", attest.ErrMalformed, cause, AttachmentAdvice), ErrDamaged)
 }
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"unicode/utf8"
 
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // maxPiped bounds what is copied from a pipe to a temporary file, in bytes.

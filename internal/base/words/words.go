@@ -1,4 +1,4 @@
-// Package words prepares text for messages to people.
+// Package words prepares text, and the commands that it suggests, for messages to people.
 package words
 
 import (

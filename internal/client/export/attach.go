@@ -20,8 +20,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/derive"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // AttachOptions are the parameters of [Attach].
@@ -331,7 +331,7 @@ func (r *AttachResult) addRefusalCaveats(path string, report *evidence.Report) {
 	renamed := r.Artifact
 	renamed.Name = verify.DecidedName(report, filepath.Base(path))
 	if renamed.Name == "" || report.Covers(renamed) != nil {
-		r.Caveats = append(r.Caveats, fmt.Sprintf("verify --dir accepts this file only under the name %s; check it with reprosign verify --name", outputname.Short(r.Artifact.Name)))
+		r.Caveats = append(r.Caveats, fmt.Sprintf("verify --dir accepts this file only under the name %s; check it with reprosign verify --name", artifactname.Short(r.Artifact.Name)))
 	}
 	for _, ending := range []string{verify.ArmoredEnding, verify.BinaryEnding} {
 		if _, err := os.Lstat(path + ending); err == nil {

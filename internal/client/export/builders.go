@@ -8,7 +8,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/level"
 )
 
 // builders is a paragraph of the installation page, the web page that tells users how to
@@ -55,7 +54,7 @@ func (k *keys) describeOffer(o Offer) string {
 	}
 	// Name the safeguards that the policy lacks, such as a second operator. The argument
 	// false keeps missing witnesses out of that list.
-	if missing := level.Lacks(&k.policy.Policy, false).Missing; len(missing) > 0 {
+	if missing := policy.LevelLacks(&k.policy.Policy, false).Missing; len(missing) > 0 {
 		sentences = append(sentences, "The project's policy still lacks "+words.And(missing)+".")
 	}
 	return strings.Join(sentences, " ")

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // Evidence splits a release's evidence bundle into files that tools such as gpg and cosign
@@ -106,8 +106,8 @@ func (c *collection) addSignatures(b *evidence.Bundle, pinned, own *policy.Versi
 		// A derived artifact, such as an rpm header, is not a file, so it gets no detached
 		// signature.
 		if signature := chosen[a.Name]; signature != nil && !attest.IsDerived(a.Name) {
-			c.add(outputname.Short(a.Name)+".sig", signature)
-			c.add(outputname.Short(a.Name)+".asc", openpgp.Armor(signature))
+			c.add(artifactname.Short(a.Name)+".sig", signature)
+			c.add(artifactname.Short(a.Name)+".asc", openpgp.Armor(signature))
 		}
 	}
 	if len(byArtifact) > 0 {
@@ -124,7 +124,7 @@ func (c *collection) addAuthenticode(signatures []evidence.Signature) error {
 			return err
 		}
 		file, _ := attest.SplitDerived(s.Artifact)
-		c.add(outputname.Short(file)+"."+s.Certificate+".p7s", s.Signature)
+		c.add(artifactname.Short(file)+"."+s.Certificate+".p7s", s.Signature)
 	}
 	return nil
 }

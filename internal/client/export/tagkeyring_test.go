@@ -18,9 +18,9 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -139,7 +139,7 @@ func TestATagBuildsAReproducibleKeyringRPMThatRebuildersAccept(t *testing.T) {
 			t.Errorf("no index can list %s: %v", c.want, err)
 		}
 		fields := strings.Fields(run(t, "rpm", "--dbpath", t.TempDir(), "-qp", "--queryformat", "%{version}-%{release} %{sourcerpm}", file))
-		if p := (tagpackage.Package{Kind: "rpm", SourceVersion: fields[0]}); !p.IsOfVersion(c.version) {
+		if p := (pkgname.Package{Kind: "rpm", SourceVersion: fields[0]}); !p.IsOfVersion(c.version) {
 			t.Errorf("version %s does not belong to the tag %s", fields[0], c.version)
 		}
 		if want := c.project + "-" + fields[0] + ".src.rpm"; fields[1] != want {

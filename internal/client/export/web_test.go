@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/client/export"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/archive/apt/apttest"
@@ -276,7 +276,7 @@ func TestATagBuildsAReproducibleKeyringPackageThatRebuildersAccept(t *testing.T)
 			t.Errorf("two builds of %s differ", version)
 		}
 		fields := strings.Fields(run(t, "dpkg-deb", "--show", "--showformat=${Package} ${Version} ${source:Package}", deb))
-		p := tagpackage.Package{Kind: "deb", Architecture: "all", Name: fields[0], Version: fields[1], Source: fields[2], SourceVersion: fields[1]}
+		p := pkgname.Package{Kind: "deb", Architecture: "all", Name: fields[0], Version: fields[1], Source: fields[2], SourceVersion: fields[1]}
 		if !p.IsOfSource("widget") {
 			t.Errorf("%+v does not belong to widget", p)
 		}

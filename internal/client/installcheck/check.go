@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // Verdict says whether a package may be installed, and why. The package manager's hook gets
@@ -24,7 +24,7 @@ type Verdict struct {
 	// Exactly one of these four is set. Rebuilt is set if the package has valid evidence,
 	// and Exempt if the admins permit it without evidence.
 	Rebuilt *Rebuilt
-	Exempt  *repoevidence.Exemption
+	Exempt  *evidencelayout.Exemption
 	Allowed bool  // the user has allowed this file
 	Err     error // why the package does not verify, with advice
 

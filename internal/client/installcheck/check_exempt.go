@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // RefuseExempt selects the exemptions that a user does not accept. An exemption is the
@@ -25,7 +25,7 @@ const (
 // returns the exemption for the entry's name, if the index's rules allow those and the
 // entry is well-formed (not Irregular). For an exemption by name, the caller must still
 // compare the entry with the package.
-func (x *source) exemptionOf(e repoindex.Entry) (repoevidence.Exemption, error) {
+func (x *source) exemptionOf(e repoindex.Entry) (evidencelayout.Exemption, error) {
 	ofFile, fileErr := x.exemption(e.SHA256)
 	if fileErr == nil {
 		return ofFile, nil
@@ -35,7 +35,7 @@ func (x *source) exemptionOf(e repoindex.Entry) (repoevidence.Exemption, error) 
 	}
 	r := x.owner
 	ofName, err := r.seen.Notices.ExemptNames(r.Suite, r.chain).Exemption(e.Name, attest.At(r.machine.Now()))
-	if errors.Is(err, repoevidence.ErrNotExempt) {
+	if errors.Is(err, evidencelayout.ErrNotExempt) {
 		return ofFile, fileErr
 	}
 	return ofName, err
@@ -43,7 +43,7 @@ func (x *source) exemptionOf(e repoindex.Entry) (repoevidence.Exemption, error) 
 
 // checkExempt refuses an exempt package if it differs from its entry, or if the user refuses this kind of
 // exemption.
-func (x *source) checkExempt(listing *listingVerdict, exemption repoevidence.Exemption) error {
+func (x *source) checkExempt(listing *listingVerdict, exemption evidencelayout.Exemption) error {
 	r := x.owner
 	var err error
 	if exemption.ByName {

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -16,7 +16,7 @@ import (
 func newNamedFixture(t *testing.T, allowed bool) *fixture {
 	t.Helper()
 	f := newFixture(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].ExemptNames = allowed })
-	delete(f.served, repoevidence.EvidencePath(suite, f.pending.SHA256))
+	delete(f.served, evidencelayout.EvidencePath(suite, f.pending.SHA256))
 	f.serveApproval(f.ExemptNames(t, evidencetest.Issued, evidencetest.Opened+10, f.entry.Name, "linux"))
 	return f
 }
@@ -24,7 +24,7 @@ func newNamedFixture(t *testing.T, allowed bool) *fixture {
 // serveApproval has the machine learn one more approval.
 func (f *fixture) serveApproval(e *attest.Envelope) {
 	f.t.Helper()
-	f.serveNotices(repoevidence.Notices{Approvals: []*attest.Envelope{e}})
+	f.serveNotices(evidencelayout.Notices{Approvals: []*attest.Envelope{e}})
 	testkit.Check(f.t, f.enable(f.Envelope))
 }
 

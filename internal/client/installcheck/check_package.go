@@ -19,8 +19,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // offlineTimeout is how long the hook waits for the newest withdrawals (signed statements
@@ -144,7 +144,7 @@ func (x *source) needsServer(file attest.Digest) bool {
 
 // exemption returns the admins' exemption for a file, which lets the file pass without
 // evidence. Under the rule KeepExempted, an exemption that has ended can still count.
-func (x *source) exemption(file attest.Digest) (repoevidence.Exemption, error) {
+func (x *source) exemption(file attest.Digest) (evidencelayout.Exemption, error) {
 	r := x.owner
 	if x.rules.KeepExempted {
 		return r.seen.Notices.KeptExemption(file, r.chain.Newest().Admins, attest.At(r.machine.Now()))
@@ -171,7 +171,7 @@ func (x *source) verifyPackageEvidence(file attest.Digest, data []byte) (*eviden
 	r := x.owner
 	bundle, err := evidence.Parse(data)
 	if errors.Is(err, attest.ErrMalformed) {
-		return nil, fmt.Errorf("its evidence, %s, is damaged: %w", repoevidence.EvidencePath(r.Suite, file), err)
+		return nil, fmt.Errorf("its evidence, %s, is damaged: %w", evidencelayout.EvidencePath(r.Suite, file), err)
 	}
 	if err != nil {
 		return nil, err
@@ -215,7 +215,7 @@ func decidedName(report *evidence.Report, file attest.Digest) string {
 // attacker.
 func (r *repository) checkThreshold(report *evidence.Report) error {
 	newest := newerPolicy(report.Pinned, report.Policy)
-	required := repoevidence.RequiredOperators(&newest.Policy, r.Suite, report.Request.Suite)
+	required := evidencelayout.RequiredOperators(&newest.Policy, r.Suite, report.Request.Suite)
 	if len(report.Operators) >= required {
 		return nil
 	}
@@ -260,14 +260,14 @@ func (r *repository) checkNotWithdrawn(file attest.Digest, publisher string) err
 
 // judgeUnverified returns the exemption of a package without valid evidence, or else the
 // reason to refuse it. evidenceErr is the error from obtaining the evidence.
-func (x *source) judgeUnverified(listing *listingVerdict, evidenceErr error) (*repoevidence.Exemption, error) {
+func (x *source) judgeUnverified(listing *listingVerdict, evidenceErr error) (*evidencelayout.Exemption, error) {
 	r := x.owner
 	file := listing.Package.SHA256
 	if err := r.checkNotWithdrawn(file, ""); err != nil {
 		return nil, err
 	}
 	e, err := x.exemptionOf(listing.Entry)
-	if errors.Is(err, repoevidence.ErrNotExempt) {
+	if errors.Is(err, evidencelayout.ErrNotExempt) {
 		return nil, x.adviseOnPackage(file, evidenceErr)
 	}
 	if err != nil {

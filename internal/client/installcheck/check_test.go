@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -25,11 +25,11 @@ func TestAPackageIsRefusedForEachFault(t *testing.T) {
 		"hello-0000 2.10-3":         func(f *fixture) { f.relabel(func(e *repoindex.Entry) { e.Version = "99" }) },
 		"it was not checked":        func(f *fixture) { f.isUnlisted = true },
 		"unreadable list":           func(f *fixture) { f.pending.Err = errors.New("unreadable list") },
-		".json, is damaged":         func(f *fixture) { f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)] = []byte(`{"`) },
+		".json, is damaged":         func(f *fixture) { f.served[evidencelayout.EvidencePath(suite, f.pending.SHA256)] = []byte(`{"`) },
 		"about another file": func(f *fixture) {
-			genuine := f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)]
+			genuine := f.served[evidencelayout.EvidencePath(suite, f.pending.SHA256)]
 			f.pending.SHA256 = attest.SHA256([]byte("forged"))
-			f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)] = genuine
+			f.served[evidencelayout.EvidencePath(suite, f.pending.SHA256)] = genuine
 		},
 	} {
 		t.Run(reason, func(t *testing.T) {
@@ -68,8 +68,8 @@ func TestAnExemptPackageKeepsItsNameAndCanBeWithdrawn(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	file := f.pending.SHA256
-	delete(f.served, repoevidence.EvidencePath(suite, file))
-	f.serveNotices(repoevidence.Notices{Approvals: []*attest.Envelope{evidencetest.Exempt(t, f.Admins, evidencetest.Issued, evidencetest.Opened+1, file)}})
+	delete(f.served, evidencelayout.EvidencePath(suite, file))
+	f.serveNotices(evidencelayout.Notices{Approvals: []*attest.Envelope{evidencetest.Exempt(t, f.Admins, evidencetest.Issued, evidencetest.Opened+1, file)}})
 	testkit.Check(t, f.enable(f.Envelope))
 	if v := f.verdict(); v.Err != nil || v.Exempt == nil || len(v.Exempt.By) != len(f.Admins) {
 		t.Fatalf("verdict %+v, want exempt by all admins", v)
@@ -80,9 +80,9 @@ func TestAnExemptPackageKeepsItsNameAndCanBeWithdrawn(t *testing.T) {
 	f.wantRefused("its exemption ended")
 
 	w := attest.Withdrawal{Role: attest.RoleAdmin, By: f.Admins[0].Name(), File: file, Reason: "back door", At: evidencetest.Opened}
-	f.serveNotices(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: testkit.Must(w.Seal(f.Admins[0]))}}})
+	f.serveNotices(evidencelayout.Notices{Withdrawals: []evidencelayout.Withdrawal{{Statement: testkit.Must(w.Seal(f.Admins[0]))}}})
 	testkit.Check(t, f.machine.Refresh(t.Context())...)
-	f.serveNotices(repoevidence.Notices{})
+	f.serveNotices(evidencelayout.Notices{})
 	testkit.Check(t, f.enable(f.Envelope))
 	f.wantRefused(`withdrawn by admin ` + w.By + `: "back door"`)
 }
@@ -91,8 +91,8 @@ func TestAFileOutlastsItsExemptionIfTheIndexKeepsSuchFiles(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].KeepExempted = true })
 	file := f.pending.SHA256
-	delete(f.served, repoevidence.EvidencePath(suite, file))
-	f.serveNotices(repoevidence.Notices{Approvals: []*attest.Envelope{evidencetest.Exempt(t, f.Admins, evidencetest.Issued, evidencetest.Opened+1, file)}})
+	delete(f.served, evidencelayout.EvidencePath(suite, file))
+	f.serveNotices(evidencelayout.Notices{Approvals: []*attest.Envelope{evidencetest.Exempt(t, f.Admins, evidencetest.Issued, evidencetest.Opened+1, file)}})
 	testkit.Check(t, f.enable(f.Envelope))
 	f.machine.Now = (evidencetest.Opened + 1).Time
 	v := f.verdict()
@@ -131,7 +131,7 @@ func (f *fixture) serveSecondSuitesIndex() {
 	x.Decision.Suite = "next"
 	f.serveIndex(x)
 	index := x.Decision.File.SHA256
-	f.served[repoevidence.EvidencePath(suite, index)] = f.served[repoevidence.EvidencePath("next", index)]
+	f.served[evidencelayout.EvidencePath(suite, index)] = f.served[evidencelayout.EvidencePath("next", index)]
 }
 
 func TestAPackageOfAnotherSuiteRequiresAlsoInThePolicy(t *testing.T) {
@@ -152,7 +152,7 @@ func TestEachSuiteOfOneLocationIsEnabledByItself(t *testing.T) {
 	f.settings.Warn = true
 	testkit.Must(f.machine.Enable(t.Context(), "second", f.settings, trustIn(f.Envelope)))
 	f.wantRebuilt()
-	delete(f.served, repoevidence.EvidencePath("next", f.pending.SHA256))
+	delete(f.served, evidencelayout.EvidencePath("next", f.pending.SHA256))
 	testkit.Check(t, os.RemoveAll(filepath.Join(f.machine.State, "second", "evidence")))
 	f.wantRefused("its evidence is missing") // the first does not only warn
 }
@@ -187,7 +187,7 @@ func TestAllowIsSuggestedOnlyIfTheRuleAdmitsUnbuiltPackages(t *testing.T) {
 	t.Parallel()
 	for rule, want := range map[attest.IndexRule]bool{attest.IndexReport: true, attest.IndexAll: false} {
 		f := newFixture(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = rule })
-		delete(f.served, repoevidence.EvidencePath(suite, f.pending.SHA256))
+		delete(f.served, evidencelayout.EvidencePath(suite, f.pending.SHA256))
 		testkit.Check(t, f.enable(f.Envelope))
 		advice := f.wantRefused("its evidence is missing")
 		if got := strings.Contains(advice, "allow example "+f.pending.SHA256.String()); got != want {
@@ -200,7 +200,7 @@ func TestAllowIsSuggestedOnlyIfTheRuleAdmitsUnbuiltPackages(t *testing.T) {
 func TestVotesSufficeWithoutASignatureOverThePackage(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
-	f.served[repoevidence.EvidencePath(suite, f.pending.SHA256)] = testkit.Must(f.Release(t, 2).UnsignedBundle(t).Encode())
+	f.served[evidencelayout.EvidencePath(suite, f.pending.SHA256)] = testkit.Must(f.Release(t, 2).UnsignedBundle(t).Encode())
 	testkit.Check(t, f.enable(f.Envelope))
 	f.wantRebuilt()
 }

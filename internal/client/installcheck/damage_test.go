@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -49,7 +49,7 @@ func (f *fixture) fillDisk() (free func()) {
 func (f *fixture) serveWithdrawalOf(file attest.Digest) *attest.Envelope {
 	w := attest.Withdrawal{Role: attest.RoleAdmin, By: f.Admins[0].Name(), File: file, Reason: "back door", At: evidencetest.Opened}
 	statement := testkit.Must(w.Seal(f.Admins[0]))
-	f.serveNotices(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: statement}}})
+	f.serveNotices(evidencelayout.Notices{Withdrawals: []evidencelayout.Withdrawal{{Statement: statement}}})
 	return statement
 }
 
@@ -76,7 +76,7 @@ func TestWhatAFullDiskHasLostStopsInstallationsUntilItIsStored(t *testing.T) {
 			// Neither a server with the older files nor enable makes the machine forget.
 			f.fetchErr = nil
 			f.serveTrust(f.Envelope)
-			f.serveNotices(repoevidence.Notices{})
+			f.serveNotices(evidencelayout.Notices{})
 			testkit.Check(t, f.enable(f.Envelope))
 			f.wantRefused("has seen " + lost)
 

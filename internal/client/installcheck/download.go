@@ -8,11 +8,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // maxDownload limits the size of a downloaded file, in bytes. Each parser also has its own limit.
-const maxDownload = max(evidence.MaxBundle, evidence.MaxTrust, repoevidence.MaxNotices)
+const maxDownload = max(evidence.MaxBundle, evidence.MaxTrust, evidencelayout.MaxNotices)
 
 // download is a file to fetch from the repository, and the result of fetching it. what
 // describes the file in error messages.

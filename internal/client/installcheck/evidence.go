@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // evidenceDir caches the evidence of indexes and packages that has verified, so that the
@@ -103,7 +103,7 @@ func (r *repository) downloadEvidenceFrom(ctx context.Context, x *Index, files [
 	var paths []string
 	byPath := map[string]attest.Digest{}
 	for _, file := range files {
-		path := repoevidence.EvidencePath(r.Suite, file)
+		path := evidencelayout.EvidencePath(r.Suite, file)
 		paths = append(paths, path)
 		byPath[path] = file
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -83,10 +83,10 @@ func newFixture(t *testing.T, change func(*policy.Policy)) *fixture {
 	}
 	f.pending = installcheck.Package{Name: f.entry.Name, Version: f.entry.Version, Path: path, SHA256: f.entry.SHA256}
 	f.index = f.newSource(f.settings.Location)
-	f.served[repoevidence.EvidencePath(suite, f.entry.SHA256)] = testkit.Must(f.Release(t, 1).Bundle(t).Encode())
+	f.served[evidencelayout.EvidencePath(suite, f.entry.SHA256)] = testkit.Must(f.Release(t, 1).Bundle(t).Encode())
 	f.serveIndex(f.NewIndex())
 	f.serveTrust(f.Envelope)
-	f.serveNotices(repoevidence.Notices{})
+	f.serveNotices(evidencelayout.Notices{})
 	return f
 }
 
@@ -104,7 +104,7 @@ func buildPackage(t *testing.T, dir string) (path string, content []byte) {
 
 func (f *fixture) serveIndex(x *evidencetest.Index) {
 	x.Decision.Counts = attest.Counts{Packages: 1, Covered: 1}
-	f.served[repoevidence.EvidencePath(x.Decision.Suite, x.Decision.File.SHA256)] = testkit.Must(x.Sign(f.t).Bundle(f.t).Encode())
+	f.served[evidencelayout.EvidencePath(x.Decision.Suite, x.Decision.File.SHA256)] = testkit.Must(x.Sign(f.t).Bundle(f.t).Encode())
 	f.store(f.index, f.index.Main, string(x.Content))
 }
 
@@ -135,7 +135,7 @@ func (f *fixture) forgetEvidence() {
 
 // serveTrust serves a trust file that contains policies, which are ordered oldest first.
 func (f *fixture) serveTrust(policies ...*attest.Envelope) {
-	f.served[repoevidence.TrustPath(suite)] = testkit.Must(trustIn(policies...).Encode())
+	f.served[evidencelayout.TrustPath(suite)] = testkit.Must(trustIn(policies...).Encode())
 }
 
 func trustIn(policies ...*attest.Envelope) evidence.Trust {
@@ -143,8 +143,8 @@ func trustIn(policies ...*attest.Envelope) evidence.Trust {
 	return evidence.Trust{Policy: policies[last], History: policies[:last]}
 }
 
-func (f *fixture) serveNotices(n repoevidence.Notices) {
-	f.served[repoevidence.NoticesPath(suite)] = testkit.Must(n.Encode())
+func (f *fixture) serveNotices(n evidencelayout.Notices) {
+	f.served[evidencelayout.NoticesPath(suite)] = testkit.Must(n.Encode())
 }
 
 // successor returns a policy that follows the first one.

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/issuer"
+	"github.com/reprosign/reprosign/internal/format/pgpissuer"
 )
 
 // verifyIndexes verifies every index that the package manager has stored and that may
@@ -133,7 +133,7 @@ func (x *source) adviseOnHarmlessCauses(refusal, reason error) error {
 // only from the package manager's keyrings.
 func (x *source) isSignedOnlyByKeysOfKeyrings() bool {
 	signerKeys, err := x.readSigners()
-	isInPolicy := func(id issuer.KeyID) bool { return x.candidates[0].policyKeys[id] }
+	isInPolicy := func(id pgpissuer.KeyID) bool { return x.candidates[0].policyKeys[id] }
 	return err == nil && !slices.ContainsFunc(signerKeys, isInPolicy)
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // errOtherSuite marks the refusal of a genuine index, whose suite (a group of releases,
@@ -26,7 +26,7 @@ func (r *repository) checkOtherSuites(ctx context.Context, x *Index, signed *sig
 	var files []*download
 	for _, suite := range r.likelySuites(x) {
 		if suite != r.Suite {
-			file := &download{path: repoevidence.EvidencePath(suite, signed.digest)}
+			file := &download{path: evidencelayout.EvidencePath(suite, signed.digest)}
 			suites[file] = suite
 			files = append(files, file)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -38,8 +38,8 @@ func TestAForgedIndexGivesWayToTheLastVerifiedIndex(t *testing.T) {
 			f.store(f.index, f.index.Main, "-----BEGIN PGP SIGNED MESSAGE-----\n\n"+f.storedIndex())
 		},
 		"the decision has": func(f *fixture) {
-			genuine := f.served[repoevidence.EvidencePath(suite, attest.SHA256([]byte(f.storedIndex())))]
-			f.served[repoevidence.EvidencePath(suite, attest.SHA256([]byte(forgedIndex)))] = genuine
+			genuine := f.served[evidencelayout.EvidencePath(suite, attest.SHA256([]byte(f.storedIndex())))]
+			f.served[evidencelayout.EvidencePath(suite, attest.SHA256([]byte(forgedIndex)))] = genuine
 			f.store(f.index, f.index.Main, forgedIndex)
 		},
 		"continues on the next line": func(f *fixture) {
@@ -156,7 +156,7 @@ func TestUnavailableWithdrawalsDoNotBlockANewIndex(t *testing.T) {
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
 	f.publishNext()
-	f.failingPath = repoevidence.NoticesPath(suite)
+	f.failingPath = evidencelayout.NoticesPath(suite)
 	f.wantRebuilt()
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/pure/issuer"
+	"github.com/reprosign/reprosign/internal/format/pgpissuer"
 )
 
 // These files list every OpenPGP key that the machine has ever seen of a repository. The
@@ -24,25 +24,25 @@ const (
 // Keyring is a group of keys that a package manager accepts and that have one owner, such as the keys in one
 // file.
 type Keyring struct {
-	Certificates []issuer.Certificate
+	Certificates []pgpissuer.Certificate
 	// Chosen is true if the configuration of a source names this keyring, as apt's
 	// Signed-By does.
 	Chosen bool
 }
 
 // ReadCertificates returns the certificates in a keyring file.
-func ReadCertificates(path string) ([]issuer.Certificate, error) {
-	keyring, err := userfile.ReadFile(path, issuer.MaxKeyring)
+func ReadCertificates(path string) ([]pgpissuer.Certificate, error) {
+	keyring, err := userfile.ReadFile(path, pgpissuer.MaxKeyring)
 	if err != nil {
 		return nil, err
 	}
-	return issuer.Certificates(keyring)
+	return pgpissuer.Certificates(keyring)
 }
 
 // keySet is a set of OpenPGP keys. Keys are only ever added to it.
-type keySet map[issuer.KeyID]bool
+type keySet map[pgpissuer.KeyID]bool
 
-func (s keySet) add(ids ...issuer.KeyID) {
+func (s keySet) add(ids ...pgpissuer.KeyID) {
 	for _, id := range ids {
 		s[id] = true
 	}
@@ -53,7 +53,7 @@ func (s keySet) add(ids ...issuer.KeyID) {
 func (s keySet) addPolicy(p *policy.Version) {
 	for _, suite := range p.Suites {
 		for _, c := range suite.Certificates {
-			s.add(issuer.KeyIDOf(c.Fingerprint))
+			s.add(pgpissuer.KeyIDOf(c.Fingerprint))
 		}
 	}
 }
@@ -61,7 +61,7 @@ func (s keySet) addPolicy(p *policy.Version) {
 func (s keySet) addKeyring(k Keyring) { s.add(slices.Concat(k.Certificates...)...) }
 
 // hasKey reports whether a key is the repository's.
-func (r *repository) hasKey(id issuer.KeyID) bool { return r.policyKeys[id] || r.keyringKeys[id] }
+func (r *repository) hasKey(id pgpissuer.KeyID) bool { return r.policyKeys[id] || r.keyringKeys[id] }
 
 // hasKeyIn reports whether a keyring has any of the repository's keys.
 func (r *repository) hasKeyIn(k Keyring) bool {
@@ -103,7 +103,7 @@ func (r *repository) keyFiles() map[string]keySet {
 // loadKeys reads the stored keys. Earlier versions of this program stored none.
 func (r *repository) loadKeys() error {
 	for file, keys := range r.keyFiles() {
-		var stored []issuer.KeyID
+		var stored []pgpissuer.KeyID
 		err := osfile.IgnoreMissing(r.read(file, &stored))
 		if err != nil {
 			return err

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -19,7 +19,7 @@ func TestStoredEvidenceServesWhileTheRepositoryFails(t *testing.T) {
 	for reason, spoil := range map[string]func(*fixture){
 		"no route":                       func(f *fixture) { f.fetchErr = errors.New("no route") },
 		"the trust file is missing":      func(f *fixture) { clear(f.served) },
-		"list of withdrawals is invalid": func(f *fixture) { f.served[repoevidence.NoticesPath(suite)] = []byte("<html>") },
+		"list of withdrawals is invalid": func(f *fixture) { f.served[evidencelayout.NoticesPath(suite)] = []byte("<html>") },
 	} {
 		t.Run(reason, func(t *testing.T) {
 			t.Parallel()
@@ -37,7 +37,7 @@ func TestAWithdrawalHoldsOfflineAlthoughTheEvidenceIsStored(t *testing.T) {
 	f := newFixture(t, nil)
 	testkit.Check(t, f.enable(f.Envelope))
 	w := attest.Withdrawal{Role: attest.RoleAdmin, By: f.Admins[0].Name(), File: f.pending.SHA256, Reason: "back door", At: evidencetest.Opened}
-	f.serveNotices(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: testkit.Must(w.Seal(f.Admins[0]))}}})
+	f.serveNotices(evidencelayout.Notices{Withdrawals: []evidencelayout.Withdrawal{{Statement: testkit.Must(w.Seal(f.Admins[0]))}}})
 	testkit.Check(t, f.machine.Refresh(t.Context())...)
 	f.fetchErr = errors.New("no route")
 	f.wantRefused("withdrawn")
@@ -68,7 +68,7 @@ func TestRefreshDeletesEvidenceThatNoIndexNeeds(t *testing.T) {
 func TestRefreshReportsUnavailableEvidenceOnlyIfThePackageNeedsIt(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(p *policy.Policy) { p.Suites[0].Indexes[0].Rule = attest.IndexAll })
-	f.failingPath = repoevidence.EvidencePath(suite, f.pending.SHA256)
+	f.failingPath = evidencelayout.EvidencePath(suite, f.pending.SHA256)
 	testkit.Check(t, f.enable(f.Envelope))
 	wantText(t, fmt.Sprint(f.machine.Refresh(t.Context())), "cannot be installed offline")
 

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // These are the files in a repository's directory. The repository is enabled as long as settingsFile exists.
@@ -52,8 +52,8 @@ func (s *Settings) allows(file attest.Digest) bool {
 // served, so that it cannot later drop one.
 type seen struct {
 	// Serial is not used. Earlier versions of this program have stored it.
-	Serial  uint64             `json:"serial,omitzero"`
-	Notices repoevidence.Known `json:"notices"`
+	Serial  uint64               `json:"serial,omitzero"`
+	Notices evidencelayout.Known `json:"notices"`
 }
 
 // repository is an enabled repository: one whose packages the package manager's hook

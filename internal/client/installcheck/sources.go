@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/pure/issuer"
+	"github.com/reprosign/reprosign/internal/format/pgpissuer"
 )
 
 // survey classifies the indexes that one package manager has downloaded. A repository is
@@ -104,16 +104,16 @@ func (s *survey) candidatesOf(x *Index) ([]*repository, error) {
 }
 
 // readSigners returns the keys that the signatures of an index name.
-func (x *Index) readSigners() ([]issuer.KeyID, error) {
+func (x *Index) readSigners() ([]pgpissuer.KeyID, error) {
 	signature, err := userfile.ReadFile(filepath.Join(x.Dir, x.Signature), attest.MaxIndex)
 	if err != nil {
 		return nil, err
 	}
-	return issuer.KeyIDs(signature)
+	return pgpissuer.KeyIDs(signature)
 }
 
 // ownersOf returns the enabled repositories that have at least one of keys.
-func (s *survey) ownersOf(keys []issuer.KeyID) []*repository {
+func (s *survey) ownersOf(keys []pgpissuer.KeyID) []*repository {
 	return s.enabledWhere(func(r *repository) bool { return slices.ContainsFunc(keys, r.hasKey) })
 }
 
@@ -128,7 +128,7 @@ func (s *survey) enabledWhere(matches func(*repository) bool) (matching []*repos
 
 // checkForeign implements [Sources].CheckForeign.
 func (s *survey) checkForeign(signature []byte) error {
-	signers, err := issuer.KeyIDs(signature)
+	signers, err := pgpissuer.KeyIDs(signature)
 	if err != nil {
 		return fmt.Errorf("it is unknown which key has signed it: %w", err)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/pure/issuer"
+	"github.com/reprosign/reprosign/internal/format/pgpissuer"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -94,7 +94,7 @@ func TestASourceWithAnUnreadableSignatureIsRefused(t *testing.T) {
 // keyringOf returns a keyring with the keys of some holders.
 func (f *fixture) keyringOf(holders ...string) (k installcheck.Keyring) {
 	for _, holder := range holders {
-		k.Certificates = append(k.Certificates, issuer.Certificate{issuer.KeyIDOf(f.Certify(f.t, holder).Fingerprint())})
+		k.Certificates = append(k.Certificates, pgpissuer.Certificate{pgpissuer.KeyIDOf(f.Certify(f.t, holder).Fingerprint())})
 	}
 	return k
 }
@@ -207,7 +207,7 @@ func TestEvidenceThatFailsAtAMirrorComesFromTheEnabledLocation(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, nil)
 	outdated := maps.Clone(f.served)
-	outdated[repoevidence.EvidencePath(suite, f.pending.SHA256)] = []byte("{}")
+	outdated[evidencelayout.EvidencePath(suite, f.pending.SHA256)] = []byte("{}")
 	f.addSource(evidencetest.IndexName, f.storedIndex()).Mirror = f.mirrorOf(outdated)
 	testkit.Check(t, os.RemoveAll(f.index.Dir))
 	testkit.Check(t, f.enable(f.Envelope))

@@ -10,8 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/pure/level"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // Status describes a repository for which the user has enabled the check of packages. Its
@@ -59,7 +58,7 @@ func (r *repository) status(ctx context.Context, enabled []*repository) *Status 
 		}
 	}
 	if newest.Insecure {
-		s.warnf("%s%v", level.Mark, level.Of(&newest.Policy))
+		s.warnf("%s%v", policy.LevelMark, policy.LevelOf(&newest.Policy))
 	}
 	if attest.At(r.machine.Now()) >= newest.Expires {
 		s.warnf("policy %d expired at %v, and the repository has served no later one; the mirror may be holding back updates", newest.Serial, newest.Expires)
@@ -103,7 +102,7 @@ func (s *Status) warnOfWeakerSuites(newest *policy.Policy, suite *policy.Suite) 
 			continue
 		}
 		for _, other := range x.Also {
-			required := max(s.Operators, repoevidence.RequiredOperators(newest, suite.Name, other))
+			required := max(s.Operators, evidencelayout.RequiredOperators(newest, suite.Name, other))
 			if required < suite.Threshold {
 				s.warnf("index %s also lists packages of suite %s, which need only %s; --operators requires more", x.Name, other, words.Count(required, "operator"))
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // conflictError means that the trust file (the signed policies) that a repository serves
@@ -65,8 +65,8 @@ func (r *repository) update(ctx context.Context, location string, mirror Mirror)
 // fetchTrustAndNotices downloads the repository's trust file and notices, and applies them
 // in memory. It does not save them.
 func (r *repository) fetchTrustAndNotices(ctx context.Context, location string, mirror Mirror) error {
-	trust := &download{what: "the trust file", path: repoevidence.TrustPath(r.Suite)}
-	notices := &download{what: "the list of withdrawals", path: repoevidence.NoticesPath(r.Suite)}
+	trust := &download{what: "the trust file", path: evidencelayout.TrustPath(r.Suite)}
+	notices := &download{what: "the list of withdrawals", path: evidencelayout.NoticesPath(r.Suite)}
 	r.download(ctx, mirror, trust, notices)
 	// The notices are applied even if the trust file fails, so that the machine misses no withdrawal.
 	trustErr := r.applyTrust(trust, location)
@@ -83,14 +83,14 @@ func (r *repository) adviseIfMissing(err error) error {
 	}
 	return failure.Advise(err, "check that this machine has the repository's whole URL, including a path such as /apt; "+
 		"if it has, ask the repository's admins to serve %s/: reprosign publish and the repository hooks write it, mirrors must copy it, and proxies must let it pass",
-		repoevidence.Directory(r.Suite))
+		evidencelayout.Directory(r.Suite))
 }
 
 func (r *repository) applyNotices(file *download) error {
 	if file.err != nil {
 		return file.err
 	}
-	notices, err := repoevidence.ParseNotices(file.data)
+	notices, err := evidencelayout.ParseNotices(file.data)
 	if err != nil {
 		return failure.Newf(failure.Unverified, "the repository's list of withdrawals is invalid: %w", err)
 	}

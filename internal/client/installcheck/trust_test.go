@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -18,9 +18,9 @@ func TestTrustNeverGoesBack(t *testing.T) {
 	second := f.successor(2)
 	testkit.Check(t, f.enable(f.Envelope))
 	f.serveTrust(f.Envelope, second)
-	delete(f.served, repoevidence.NoticesPath(suite))
+	delete(f.served, evidencelayout.NoticesPath(suite))
 	f.wantRebuilt() // it sees the policy, although the withdrawals are missing
-	f.serveNotices(repoevidence.Notices{})
+	f.serveNotices(evidencelayout.Notices{})
 	f.serveTrust(f.Envelope)
 	f.wantRebuilt()
 	if got := f.status().Policy; got != 2 {
@@ -91,7 +91,7 @@ func TestAPolicyOfALaterFormatRefusesWithAWayOut(t *testing.T) {
 	later := string(testkit.Must(f.SealLater(t, next, evidencetest.LaterFormat()).Encode()))
 	first := string(testkit.Must(f.Envelope.Encode()))
 	for _, served := range []string{later, `{"mediaType":"later","policy":` + later + `,"previous":[` + first + `]}`} {
-		f.served[repoevidence.TrustPath(suite)] = []byte(served)
+		f.served[evidencelayout.TrustPath(suite)] = []byte(served)
 		wantText(t, f.wantRefused("policy 2 has format"), "apt install ./FILE")
 	}
 
@@ -111,7 +111,7 @@ func TestALaterFormatThatTheAdminsHaveNotSignedBlocksNothing(t *testing.T) {
 	next := f.Policy
 	next.Serial = 2
 	next.Previous = f.Version.Digest
-	f.served[repoevidence.TrustPath(suite)] = testkit.Must(thieves.SealLater(t, next, evidencetest.LaterFormat()).Encode())
+	f.served[evidencelayout.TrustPath(suite)] = testkit.Must(thieves.SealLater(t, next, evidencetest.LaterFormat()).Encode())
 	f.wantRebuilt()
 	wantText(t, fmt.Sprint(f.warnings), "trust file is invalid")
 }
@@ -121,7 +121,7 @@ func TestARepositoryCannotChooseTheWitnesses(t *testing.T) {
 	f := newFixture(t, nil)
 	served := trustIn(f.Envelope, f.successor(2))
 	served.Witnesses = evidencetest.WitnessesOf(evidencetest.WitnessKey(t, "one"), evidencetest.WitnessKey(t, "two"))
-	f.served[repoevidence.TrustPath(suite)] = testkit.Must(served.Encode())
+	f.served[evidencelayout.TrustPath(suite)] = testkit.Must(served.Encode())
 	testkit.Check(t, f.enable(f.Envelope))
 	f.wantRebuilt()
 }

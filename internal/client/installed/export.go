@@ -17,10 +17,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/pure/decompress"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/format/decompress"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -94,7 +93,7 @@ type exportEntry struct {
 	Newest   bool `json:"newest"`
 	Insecure bool `json:"insecure"`
 
-	Comparison standing.Comparison `json:"comparison"`
+	Comparison pkgstatus.Comparison `json:"comparison"`
 }
 
 func (e exportEntry) status() Status {
@@ -115,7 +114,7 @@ func (e exportEntry) status() Status {
 
 // comparison returns e.Comparison if it is a known value and the package is signed or
 // decided, and otherwise "".
-func (e exportEntry) comparison() standing.Comparison {
+func (e exportEntry) comparison() pkgstatus.Comparison {
 	inForce := e.status() == Signed || e.status() == Decided
 	if !inForce || !slices.Contains(comparisons, e.Comparison) {
 		return ""
@@ -139,7 +138,7 @@ func (x Export) each(visit func(exportEntry)) error {
 			err = errors.New("it has no name or no result")
 		}
 		if err != nil {
-			return fmt.Errorf("%s is not a dashboard's export: package %d: %w", x.From, n, jsonerror.Plain(err))
+			return fmt.Errorf("%s is not a dashboard's export: package %d: %w", x.From, n, savedtext.PlainJSONError(err))
 		}
 		visit(e)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // Status is the rebuild status of a package version.
@@ -39,7 +39,7 @@ var (
 	// status wins.
 	precedence = []Status{NotRebuilt, Approved, Differs, Stolen, Decided, Signed, Withdrawn}
 	// comparisons breaks ties between releases of the same status: the later value wins.
-	comparisons = []standing.Comparison{standing.BuiltOnce, standing.Reproduced, standing.NotReproduced}
+	comparisons = []pkgstatus.Comparison{pkgstatus.BuiltOnce, pkgstatus.Reproduced, pkgstatus.NotReproduced}
 )
 
 // StatusWords returns [Statuses] without spaces, for a command line.
@@ -70,7 +70,7 @@ type Package struct {
 	Release      attest.Digest `json:"release,omitzero"`  // the release behind Status, if any, also for NotRebuilt
 	URL          string        `json:"url,omitzero"`      // of the page of the release, or else of the approval
 	// Comparison tells whether two builds agree. It comes from a signed or decided release.
-	Comparison standing.Comparison `json:"comparison,omitzero"`
+	Comparison pkgstatus.Comparison `json:"comparison,omitzero"`
 	// Approval is the id of an approval of a file of this version, regardless of Status.
 	// Ground describes that approval, such as "approved by 2 of 3, not rebuilt".
 	Approval attest.Digest `json:"approval,omitzero"`
@@ -96,7 +96,7 @@ type Report struct {
 	Insecure  map[Status]int `json:"insecure,omitempty"` // how many of Counts are marked insecure
 	Packages  []Package      `json:"packages"`           // the most urgent status first
 	// Comparisons counts the packages that have a Comparison, by its value.
-	Comparisons map[standing.Comparison]int `json:"comparisons,omitempty"`
+	Comparisons map[pkgstatus.Comparison]int `json:"comparisons,omitempty"`
 	// Unrelated is true if no package has a result for its installed or its newest version,
 	// which suggests that the export is about another distribution.
 	Unrelated bool `json:"-"`
@@ -114,7 +114,7 @@ func (o Options) lists(p Package) bool {
 	if len(o.Only) > 0 {
 		return slices.Contains(o.Only, p.Status)
 	}
-	return o.All || p.Status != Signed || p.Comparison == standing.NotReproduced
+	return o.All || p.Status != Signed || p.Comparison == pkgstatus.NotReproduced
 }
 
 // Compare looks up packages in an export. It is a usage error if the export has packages, but none
@@ -179,7 +179,7 @@ func (p *Package) applyEntry(e exportEntry) {
 // report counts packages by their results, and lists those that o selects.
 func report(packages []Package, export Export, o Options) Report {
 	r := Report{Installed: len(packages), Counts: map[Status]int{Signed: 0, Differs: 0, NotRebuilt: 0}, Insecure: map[Status]int{}, Unrelated: true}
-	r.Comparisons = map[standing.Comparison]int{}
+	r.Comparisons = map[pkgstatus.Comparison]int{}
 	for _, p := range packages {
 		r.Counts[p.Status]++
 		if p.Comparison != "" {

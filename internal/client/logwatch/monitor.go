@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/service/program"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -86,14 +86,14 @@ func MonitorOnce(ctx context.Context, s settings.Monitor, report func(monitor.Pa
 
 // CheckMonitor reports to c whether a monitor could start with s. For each log, it tries to
 // read the checkpoint, the metrics of the first signer, and the watched indexes.
-func CheckMonitor(ctx context.Context, c *program.Checkup, s settings.Monitor) {
+func CheckMonitor(ctx context.Context, c *daemon.Checkup, s settings.Monitor) {
 	m, err := monitorConfig(s)
 	if !c.Report("settings", "complete", err) {
 		return
 	}
 	c.Directory("state", s.State)
 	read := func(what string, source monitor.Source, file string) {
-		readCtx, cancel := context.WithTimeout(ctx, program.CheckTime)
+		readCtx, cancel := context.WithTimeout(ctx, daemon.CheckTime)
 		defer cancel()
 		_, err := source.Get(readCtx, file, attest.MaxIndex)
 		c.Report(what, source.String(), err)
@@ -111,12 +111,12 @@ func CheckMonitor(ctx context.Context, c *program.Checkup, s settings.Monitor) {
 
 // prepareMonitor returns the monitor's configuration, and a program that serves metrics at
 // metricsAddress, unless that is empty.
-func prepareMonitor(s settings.Monitor, metricsAddress string) (monitor.Config, *program.Program, error) {
+func prepareMonitor(s settings.Monitor, metricsAddress string) (monitor.Config, *daemon.Program, error) {
 	c, err := monitorConfig(s)
 	if err != nil {
 		return c, nil, err
 	}
-	p, err := program.New(s.Log, metricsAddress)
+	p, err := daemon.New(s.Log, metricsAddress)
 	if err != nil {
 		return c, nil, err
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/service/daemon"
 	"github.com/reprosign/reprosign/internal/service/observe"
-	"github.com/reprosign/reprosign/internal/service/program"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/witness"
 )
@@ -43,7 +43,7 @@ func RunWitness(ctx context.Context, s settings.Witness) error {
 	if err := checkRequired(s); err != nil {
 		return err
 	}
-	p, err := program.New(s.Log, s.Metrics)
+	p, err := daemon.New(s.Log, s.Metrics)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func RunWitness(ctx context.Context, s settings.Witness) error {
 
 // CheckWitness reports to c whether a witness could start with s. It is not an error if the
 // witness is already running.
-func CheckWitness(_ context.Context, c *program.Checkup, s settings.Witness) {
+func CheckWitness(_ context.Context, c *daemon.Checkup, s settings.Witness) {
 	if !c.Report("settings", "complete", checkRequired(s)) {
 		return
 	}
@@ -95,11 +95,11 @@ func CheckWitness(_ context.Context, c *program.Checkup, s settings.Witness) {
 }
 
 func checkRequired(s settings.Witness) error {
-	return program.CheckRequired(
-		program.Required{Setting: "name", Value: s.Name, What: "the witness key"},
-		program.Required{Setting: "key", Value: s.Key, What: "the file with the witness key"},
-		program.Required{Setting: "logs", Value: strings.Join(s.Logs, ""), What: "the verifier keys of the logs to cosign"},
-		program.Required{Setting: "state", Value: s.State, What: "the directory for the state of the witness"},
+	return daemon.CheckRequired(
+		daemon.Required{Setting: "name", Value: s.Name, What: "the witness key"},
+		daemon.Required{Setting: "key", Value: s.Key, What: "the file with the witness key"},
+		daemon.Required{Setting: "logs", Value: strings.Join(s.Logs, ""), What: "the verifier keys of the logs to cosign"},
+		daemon.Required{Setting: "state", Value: s.State, What: "the directory for the state of the witness"},
 	)
 }
 

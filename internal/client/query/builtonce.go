@@ -8,7 +8,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/reproduced"
 )
 
 // findBuiltOnce sets d.BuiltOnce to the release's files that only one party has built: a
@@ -37,7 +36,7 @@ func (d *Release) findBuiltOnce(ctx context.Context, conn *bus.Conn, request att
 		}
 	}
 	for _, a := range d.Artifacts {
-		if !reproduced.File(len(operators), claim, cmp.Or(a.Qualified, a.Name)) {
+		if !policy.Reproduced(len(operators), claim, cmp.Or(a.Qualified, a.Name)) {
 			d.BuiltOnce = append(d.BuiltOnce, a.Name)
 		}
 	}

@@ -25,8 +25,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 	"github.com/reprosign/reprosign/monitor"
 )
 
@@ -84,7 +84,7 @@ func (d Dashboard) get(ctx context.Context, path string, limit int64, into any) 
 		return err
 	}
 	if err := json.Unmarshal(data, into); err != nil {
-		return failure.Advise(fmt.Errorf("unexpected response from %s: %w", d, jsonerror.Plain(err)), "is this the URL of a dashboard?")
+		return failure.Advise(fmt.Errorf("unexpected response from %s: %w", d, savedtext.PlainJSONError(err)), "is this the URL of a dashboard?")
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (d Dashboard) ReleaseFiles(ctx context.Context, id attest.Digest) (_ Listed
 	err = d.get(ctx, fmt.Sprintf("api/v1/releases/%v", id), maxDifferences, &r)
 	r.clean()
 	for _, a := range r.Artifacts {
-		names = append(names, outputname.Short(a.Name))
+		names = append(names, artifactname.Short(a.Name))
 	}
 	return r.Listed, names, err
 }

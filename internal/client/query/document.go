@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // document is a file that reprosign wrote and that refers to a release, an index or an

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/search"
+	"github.com/reprosign/reprosign/internal/release/search"
 )
 
 // Items returns the items that text names. An item ([bus.Item]) is a release, an index, an

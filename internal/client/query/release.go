@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/outsidetag"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/internal/release/reason"
 )
 
 // Release is the status of a release, as commands print it in JSON. It has artifacts only
@@ -120,8 +120,8 @@ func Describe(r *bus.ReleaseStatus) *Release {
 		d.Votes = append(d.Votes, Vote{words.Plain(v.Rebuilder), words.Plain(v.Operator), words.Plain(v.View), words.Plain(v.Now)})
 	}
 	for _, a := range r.Artifacts {
-		doc := Artifact{Name: words.Plain(outputname.Short(a.Name)), Kind: words.Plain(a.Kind), Size: a.Size, SHA256: a.SHA256, SHA512: a.SHA512, Signatures: []Signature{}}
-		if outputname.IsQualified(a.Name) {
+		doc := Artifact{Name: words.Plain(artifactname.Short(a.Name)), Kind: words.Plain(a.Kind), Size: a.Size, SHA256: a.SHA256, SHA512: a.SHA512, Signatures: []Signature{}}
+		if artifactname.IsQualified(a.Name) {
 			doc.Qualified = words.Plain(a.Name)
 		}
 		for _, s := range a.Signatures {

@@ -14,9 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/purl"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/status/search"
+	"github.com/reprosign/reprosign/internal/release/search"
 )
 
 // maxCandidates is the maximum number of matches that the error for an ambiguous name
@@ -337,9 +337,9 @@ func describeMatch(m bus.Match) string {
 	case m.By == bus.MatchedRequest:
 		release = fmt.Sprintf("request %v of %s", m.Digest, release)
 	case m.By == bus.MatchedFile:
-		release = fmt.Sprintf("file %v, %s of %s", m.Digest, outputname.Short(m.File), release)
+		release = fmt.Sprintf("file %v, %s of %s", m.Digest, artifactname.Short(m.File), release)
 	case m.By == bus.MatchedOther:
-		release = fmt.Sprintf("file %v, a %s that was not agreed on, of %s", m.Digest, outputname.Short(m.File), release)
+		release = fmt.Sprintf("file %v, a %s that was not agreed on, of %s", m.Digest, artifactname.Short(m.File), release)
 	// The request has no release, so its own digest stands for the release's id.
 	case m.Release == m.Request:
 		release = fmt.Sprintf("request %s, %s", m.Request.Short(), release)
@@ -366,9 +366,9 @@ func (t Target) Names(source, version string, files []string) bool {
 	q := t.query
 	fits := func(name, version string) bool { return name == q.Name && (q.Version == "" || version == q.Version) }
 	return q.Name == "" || fits(source, version) || slices.ContainsFunc(files, func(file string) bool {
-		if named, ok := outputname.Package(file, version); ok {
+		if named, ok := artifactname.Package(file, version); ok {
 			return fits(named.Name, named.Version)
 		}
-		return fits(outputname.Short(file), version)
+		return fits(artifactname.Short(file), version)
 	})
 }

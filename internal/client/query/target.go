@@ -15,9 +15,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/derive"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/status/search"
+	"github.com/reprosign/reprosign/internal/release/search"
 )
 
 var (
@@ -217,7 +217,7 @@ func (t Target) findAttached(ctx context.Context, c Coordinator) (*bus.ReleaseSt
 	var newest *bus.ReleaseStatus
 	for _, h := range slices.Backward(found.Holders) {
 		s, err := Submitted(h.Release, attest.Digest{}).Find(ctx, c)
-		if err != nil || slices.ContainsFunc(s.Artifacts, func(a bus.ArtifactStatus) bool { return outputname.Short(a.Name) == filepath.Base(t.File) }) {
+		if err != nil || slices.ContainsFunc(s.Artifacts, func(a bus.ArtifactStatus) bool { return artifactname.Short(a.Name) == filepath.Base(t.File) }) {
 			return s, err
 		}
 		newest = cmp.Or(newest, s)

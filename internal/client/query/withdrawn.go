@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // FindWithdrawal returns the description of a withdrawal in force that covers a file of s,
@@ -40,22 +40,22 @@ func FindWithdrawal(ctx context.Context, conn *bus.Conn, s verify.Signed) (strin
 
 // withdrawalsOfFile returns the withdrawals in force that cover file, including those whose
 // log entries a restore has lost.
-func withdrawalsOfFile(ctx context.Context, conn *bus.Conn, file attest.Digest) ([]repoevidence.Withdrawn, error) {
+func withdrawalsOfFile(ctx context.Context, conn *bus.Conn, file attest.Digest) ([]evidencelayout.Withdrawn, error) {
 	logged, err := conn.Withdrawable(ctx, file)
 	if err != nil {
 		return nil, err
 	}
-	var all []repoevidence.Withdrawn
+	var all []evidencelayout.Withdrawn
 	for _, e := range logged.Withdrawals {
 		w, err := attest.ParseWithdrawal(e.Payload)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, repoevidence.Withdrawn{Statement: e.Digest(), Role: w.Role, By: w.By, Reason: w.Reason})
+		all = append(all, evidencelayout.Withdrawn{Statement: e.Digest(), Role: w.Role, By: w.By, Reason: w.Reason})
 	}
 	lost, err := conn.LostAbout(ctx, file)
 	for _, w := range lost.Withdrawals {
-		all = append(all, repoevidence.Withdrawn{Statement: w.Statement, Role: w.Role, By: w.By, Reason: "the reason was lost in a restore"})
+		all = append(all, evidencelayout.Withdrawn{Statement: w.Statement, Role: w.Role, By: w.By, Reason: "the reason was lost in a restore"})
 	}
 	return all, err
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/client/refresh"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/monitor"
 )
@@ -83,7 +82,7 @@ func (e *exchange) open(ctx context.Context, s Service, now time.Time) error {
 	if e.dashboard, err = query.OpenDashboard(s.Dashboard); err != nil {
 		return err
 	}
-	if e.trusts, err = refresh.Trusts(ctx, e.dashboard, trust); err != nil {
+	if e.trusts, err = query.DownloadTrusts(ctx, e.dashboard, trust); err != nil {
 		return err
 	}
 	chain, err := e.trusts[0].Chain()

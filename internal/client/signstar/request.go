@@ -25,7 +25,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 const (
@@ -113,7 +113,7 @@ func parse(data []byte) (Request, error) {
 		Version string `json:"version"`
 	}
 	if err := json.Unmarshal(data, &head); err != nil {
-		return Request{}, fmt.Errorf("%w; %s", jsonerror.Plain(err), adviceSendPrepared)
+		return Request{}, fmt.Errorf("%w; %s", savedtext.PlainJSONError(err), adviceSendPrepared)
 	}
 	if !isVersion1(head.Version) { // first, since another version may have other members
 		return Request{}, fmt.Errorf("version %.40q, expected 1.x.y", head.Version)
@@ -134,7 +134,7 @@ func parse(data []byte) (Request, error) {
 	err := json.Unmarshal(data, &q, json.RejectUnknownMembers(true))
 	switch {
 	case err != nil:
-		return Request{}, jsonerror.Plain(err)
+		return Request{}, savedtext.PlainJSONError(err)
 	case q.Required.Input.Type != inputType:
 		return Request{}, fmt.Errorf("required.input.type is %.40q, expected %s", q.Required.Input.Type, inputType)
 	case q.Required.Output.Type != outputType:

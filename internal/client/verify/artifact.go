@@ -14,9 +14,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/efi"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // openRelease parses and verifies the evidence of a release, and returns an [Evidence] that
@@ -51,7 +51,7 @@ func openRelease(path string, data []byte, trust evidence.Trust) (*Evidence, err
 				return err
 			}
 			if r.Attached != "" && o.Signature != "" {
-				return failure.Advise(errDetached(outputname.Short(r.Artifact.Name)), "leave out --signature")
+				return failure.Advise(errDetached(artifactname.Short(r.Artifact.Name)), "leave out --signature")
 			}
 			return r.checkDetached(o.Signature, func(s []byte) error { return checkSignatureInEvidence(bundle, r.Artifact.Name, s) })
 		},
@@ -93,7 +93,7 @@ func (r *Result) checkArtifact(report *evidence.Report, path, name string) error
 	r.addSignatures(file)
 	// Signatures for rpm packages and EFI programs belong inside the file. Warn if the file
 	// has none attached.
-	switch short := outputname.Short(r.Artifact.Name); {
+	switch short := artifactname.Short(r.Artifact.Name); {
 	case r.Attached != "":
 	case derive.HasSignatureFor(report, r.Artifact.Name):
 		r.Caveats = append(r.Caveats, "not attached: "+short+" does not contain its signature yet; reprosign attach puts it in")
@@ -111,7 +111,7 @@ func (r *Result) checkPackage(f *os.File, a attest.Artifact, q attest.Request) e
 	if err != nil {
 		return err
 	}
-	d, err := Describe(f, info.Size(), outputname.Short(a.Name), q)
+	d, err := Describe(f, info.Size(), artifactname.Short(a.Name), q)
 	// A file that is not a package has no metadata, and matches none of the cases below.
 	var c *packaging.Contradiction
 	switch {
@@ -129,7 +129,7 @@ func (r *Result) checkPackage(f *os.File, a attest.Artifact, q attest.Request) e
 // Describe returns the metadata of a package, and a *[packaging.Contradiction] if it does not
 // match the request. For a file without metadata it returns the zero value and no error.
 func Describe(f io.ReaderAt, size int64, name string, q attest.Request) (packaging.Description, error) {
-	d, err := packaging.Read(f, size, outputname.Kind(q, name, f, size))
+	d, err := packaging.Read(f, size, artifactname.Kind(q, name, f, size))
 	if err == nil && d != (packaging.Description{}) {
 		err = d.Check(name, q)
 	}
@@ -166,5 +166,5 @@ func renamedFrom(report *evidence.Report, name string, f *os.File) string {
 	if err != nil {
 		return ""
 	}
-	return outputname.Short(file.Artifact.Name)
+	return artifactname.Short(file.Artifact.Name)
 }

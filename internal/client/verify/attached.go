@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/derive"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // match describes the artifact of a release that a file has matched.
@@ -60,7 +60,7 @@ func matchFile(report *evidence.Report, name string, f *os.File) (match, error) 
 // addContent records how a file was compared with the decision.
 func (r *Result) addContent(m match) {
 	a := m.Artifact
-	a.Name = outputname.Short(a.Name)
+	a.Name = artifactname.Short(a.Name)
 	switch m.attached {
 	case attest.DeriveAuthenticode:
 		r.stepf("file", "%s has the Authenticode digest that was decided; it was built with SHA-256 %v", a.Name, a.SHA256)

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/format/checksums"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // addUncheckedListCaveat adds a warning to r if f, the content of the artifact a, is a
@@ -22,7 +22,7 @@ import (
 // their rebuilders reject such lists. For any other recipe, a vote may come from an older
 // rebuilder that does not check them.
 func (r *Result) addUncheckedListCaveat(report *evidence.Report, f io.ReaderAt, a attest.Artifact) error {
-	if a.Kind != packaging.File || tagpackage.Applies(report.Request.Recipe) {
+	if a.Kind != packaging.File || pkgname.FollowsTag(report.Request.Recipe) {
 		return nil
 	}
 	files := report.Decision.Files()

@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // Justified describes a valid complaint. A complaint is a rebuilder's proof that a decision
@@ -84,7 +84,7 @@ func readComplaint(path string) (*complaintFile, error) {
 	}
 	var c complaintFile
 	if err := json.Unmarshal(data, &c, json.RejectUnknownMembers(true)); err != nil {
-		return nil, refusedf("%s: message is malformed: %w", path, jsonerror.Plain(err))
+		return nil, refusedf("%s: message is malformed: %w", path, savedtext.PlainJSONError(err))
 	}
 	if c.Complaint == nil || c.Receipt == nil || c.Statement == nil {
 		return nil, refusedf("%s: complaint, receipt or statement is missing", path)

@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // File name extensions of detached signatures.
@@ -360,7 +360,7 @@ func (d *directory) explainUnknown(f *GateFile) error {
 	for _, r := range d.gate.Releases {
 		artifacts := r.report.Decision.Files()
 		if at := slices.IndexFunc(artifacts, func(a attest.Agreed) bool { return a.SHA256 == digest }); at >= 0 {
-			return failure.Advise(refusedf("these bytes were decided under the name %q", outputname.Short(artifacts[at].Name)), "rename the file, or remove it")
+			return failure.Advise(refusedf("these bytes were decided under the name %q", artifactname.Short(artifacts[at].Name)), "rename the file, or remove it")
 		}
 	}
 	return failure.Advise(refusedf("no valid evidence in the directory names it"),
@@ -378,17 +378,17 @@ func (d *directory) findMissing(r *GateRelease) {
 		switch {
 		case f.Kind != KindArtifact:
 		case f.Artifact == nil: // the file failed verification, and has its own error
-			present[outputname.Short(DecidedName(r.report, path.Base(f.name)))] = true
+			present[artifactname.Short(DecidedName(r.report, path.Base(f.name)))] = true
 		default:
 			a := *f.Artifact
-			a.Name = outputname.Short(a.Name)
+			a.Name = artifactname.Short(a.Name)
 			if r.report.Covers(a) == nil {
 				present[a.Name] = true
 			}
 		}
 	}
 	for _, a := range r.report.Decision.Files() {
-		if name := outputname.Short(a.Name); !present[name] {
+		if name := artifactname.Short(a.Name); !present[name] {
 			r.Missing = append(r.Missing, name)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // GateApproval is the part of a [Gate], the verdict on a directory, that describes one

@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // DecidedName returns the name that the release's decision uses for the file that users get
@@ -27,7 +27,7 @@ func DecidedName(report *evidence.Report, publishedName string) string {
 // they are not files.
 func findName[T any](set []T, nameOf func(T) string, publishedName string) string {
 	for _, a := range set {
-		if name := nameOf(a); !attest.IsDerived(name) && outputname.Short(name) == publishedName {
+		if name := nameOf(a); !attest.IsDerived(name) && artifactname.Short(name) == publishedName {
 			return name
 		}
 	}
@@ -49,7 +49,9 @@ var notInAssets = regexp.MustCompile(`[^\w+@-]+`)
 
 // AssetName returns the name that a file gets as an asset of a GitHub release: its short
 // name, with a dot for each run of characters that GitHub replaces.
-func AssetName(name string) string { return notInAssets.ReplaceAllString(outputname.Short(name), ".") }
+func AssetName(name string) string {
+	return notInAssets.ReplaceAllString(artifactname.Short(name), ".")
+}
 
 // ArchiveName converts the name under which apt saves a package to the package's name in
 // the archive. apt adds the epoch of the version, and escapes some characters as in a URL:

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // rpmEvidenceEnding is the file name suffix of the whole evidence bundle in a directory to

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // Signed is a release or an approval whose evidence is valid.
@@ -24,11 +24,11 @@ type Signed struct {
 
 // DescribeWithdrawal returns a sentence about the withdrawal w of file, or "" if w does not
 // count for s because it is another publisher's.
-func (s Signed) DescribeWithdrawal(file attest.Artifact, w repoevidence.Withdrawn) string {
+func (s Signed) DescribeWithdrawal(file attest.Artifact, w evidencelayout.Withdrawn) string {
 	if w.Role != attest.RoleAdmin && w.By != s.Publisher {
 		return ""
 	}
-	return fmt.Sprintf("the file %s was withdrawn by %s %s: %s", outputname.Short(file.Name), w.Role, w.By, w.Reason)
+	return fmt.Sprintf("the file %s was withdrawn by %s %s: %s", artifactname.Short(file.Name), w.Role, w.By, w.Reason)
 }
 
 // Withdrawals finds the withdrawals that evidence cannot show. One withdrawn file makes all
@@ -97,7 +97,7 @@ func findNotices(path, suite string) string {
 		return ""
 	}
 	for {
-		notices := filepath.Join(dir, filepath.FromSlash(repoevidence.NoticesPath(suite)))
+		notices := filepath.Join(dir, filepath.FromSlash(evidencelayout.NoticesPath(suite)))
 		if osfile.Exists(notices) {
 			return notices
 		}
@@ -114,11 +114,11 @@ func (w *Withdrawals) checkNotices(path string, s Signed) error {
 	if path == "" {
 		return nil
 	}
-	data, err := userfile.ReadFile(path, repoevidence.MaxNotices)
+	data, err := userfile.ReadFile(path, evidencelayout.MaxNotices)
 	if err != nil {
 		return err
 	}
-	notices, err := repoevidence.ParseNotices(data)
+	notices, err := evidencelayout.ParseNotices(data)
 	if err != nil {
 		return failure.Advise(invalid(path, err), "download the repository again")
 	}
@@ -126,7 +126,7 @@ func (w *Withdrawals) checkNotices(path string, s Signed) error {
 	if err != nil {
 		return err
 	}
-	var known repoevidence.Known
+	var known evidencelayout.Known
 	known.Learn(notices, chain)
 	for _, file := range s.Files {
 		withdrawal, found := known.Withdrawal(file.SHA256, s.Publisher)

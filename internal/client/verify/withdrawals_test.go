@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -22,7 +22,7 @@ func TestTheNoticesOfItsRepositoryStopAFile(t *testing.T) {
 	admin := r.World.Admins[0]
 	withdrawing := func(file attest.Digest, key attest.SigningKey) []byte {
 		w := attest.Withdrawal{Role: attest.RoleAdmin, By: key.Name(), File: file, Reason: "backdoor", At: 1}
-		n := repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: testkit.Must(w.Seal(key))}}}
+		n := evidencelayout.Notices{Withdrawals: []evidencelayout.Withdrawal{{Statement: testkit.Must(w.Seal(key))}}}
 		return testkit.Must(n.Encode())
 	}
 	for name, c := range map[string]struct {
@@ -37,7 +37,7 @@ func TestTheNoticesOfItsRepositoryStopAFile(t *testing.T) {
 	} {
 		root := t.TempDir()
 		file := filepath.Join(root, "pool", r.Artifacts[0].Name)
-		for path, content := range map[string][]byte{file: r.Files[0], filepath.Join(root, repoevidence.NoticesPath(suite)): c.notices} {
+		for path, content := range map[string][]byte{file: r.Files[0], filepath.Join(root, evidencelayout.NoticesPath(suite)): c.notices} {
 			testkit.Check(t, os.MkdirAll(filepath.Dir(path), 0o700))
 			testkit.Check(t, os.WriteFile(path, content, 0o600))
 		}

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/authenticode"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/efi"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // ErrOtherFormat means that a file's format does not support attached signatures.
@@ -135,7 +135,7 @@ func (f *SignedFile) Check(report *evidence.Report, name string) (*evidence.Embe
 	for n, data := range f.Signatures {
 		i := slices.IndexFunc(unused, func(s evidence.EmbeddedSignature) bool { return bytes.Equal(s.Data, data) })
 		if i < 0 {
-			return nil, notVerified(fmt.Errorf("signature %d in %q is not one that the evidence has for this file, or is repeated", n+1, outputname.Short(decided.File.Name)))
+			return nil, notVerified(fmt.Errorf("signature %d in %q is not one that the evidence has for this file, or is repeated", n+1, artifactname.Short(decided.File.Name)))
 		}
 		found.Signatures = append(found.Signatures, unused[i])
 		unused = slices.Delete(unused, i, i+1)

@@ -16,9 +16,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/format/decompress"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
-	"github.com/reprosign/reprosign/internal/pure/decompress"
-	"github.com/reprosign/reprosign/internal/pure/rpmindex"
+	"github.com/reprosign/reprosign/internal/repo/rpmindex"
 )
 
 // Limits of one archive.

@@ -9,7 +9,7 @@ import (
 	"io"
 	"math/bits"
 
-	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/format/decompress"
 )
 
 // unpacker returns a reader for the decompressed content of a stream.

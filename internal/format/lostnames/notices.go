@@ -12,10 +12,10 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
-// servedEvidence matches the end of a [repoevidence.EvidencePath].
+// servedEvidence matches the end of a [evidencelayout.EvidencePath].
 var servedEvidence = regexp.MustCompile(`(^|/)[0-9a-f]{2}/[0-9a-f]{64}\.json$`)
 
 // IsServedEvidence reports whether a path has the form under which a repository serves
@@ -25,7 +25,7 @@ func IsServedEvidence(file string) bool { return servedEvidence.MatchString(file
 // IsNotices reports whether a path has the base name of a repository's notices, the file
 // with its withdrawals and exemptions.
 func IsNotices(file string) bool {
-	return filepath.Base(file) == filepath.Base(repoevidence.NoticesPath(""))
+	return filepath.Base(file) == filepath.Base(evidencelayout.NoticesPath(""))
 }
 
 // InNotices reads a repository's notices from file, to recover withdrawals that a restore
@@ -33,11 +33,11 @@ func IsNotices(file string) bool {
 // of one of the policies, and whose accompanying opening and decisions are valid. It names
 // the others in the error, so both results may be non-nil.
 func InNotices(file string, policies []*policy.Version) ([]attest.LostWithdrawal, error) {
-	data, err := userfile.ReadFile(file, repoevidence.MaxNotices)
+	data, err := userfile.ReadFile(file, evidencelayout.MaxNotices)
 	if err != nil {
 		return nil, err
 	}
-	notices, err := repoevidence.ParseNotices(bytes.TrimSpace(data))
+	notices, err := evidencelayout.ParseNotices(bytes.TrimSpace(data))
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func InNotices(file string, policies []*policy.Version) ([]attest.LostWithdrawal
 }
 
 // withdrawalInNotice verifies a withdrawal, and returns it with the request and the files that it stops.
-func withdrawalInNotice(notice repoevidence.Withdrawal, policies []*policy.Version) (attest.LostWithdrawal, error) {
+func withdrawalInNotice(notice evidencelayout.Withdrawal, policies []*policy.Version) (attest.LostWithdrawal, error) {
 	w, err := OpenWithdrawal(notice.Statement, policies)
 	if err != nil {
 		return attest.LostWithdrawal{}, fmt.Errorf("%w; if its author has got a new key since the backup, add --trust", err)

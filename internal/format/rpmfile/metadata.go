@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/pure/rpmindex"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
+	"github.com/reprosign/reprosign/internal/repo/rpmindex"
 )
 
 // Tags of an rpm's main header from which its index entry is made.
@@ -129,7 +129,7 @@ func readMetadata(h header, isBinary bool) (rpmindex.Package, error) {
 	// from binary rpms too.
 	_, isMarkedAsSource := v.entries[tagIsSource]
 	if p.SourceRPM == "" && (isMarkedAsSource || !isBinary) {
-		p.Architecture = rpmname.SourceArchitecture // The header has the architecture of the build machine.
+		p.Architecture = pkgname.RPMSourceArchitecture // The header has the architecture of the build machine.
 	}
 	for i, kind := range rpmindex.RelationKinds {
 		p.Relations[i] = v.relations(kind)

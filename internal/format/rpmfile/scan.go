@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/pure/rpmindex"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
+	"github.com/reprosign/reprosign/internal/repo/rpmindex"
 )
 
 // Limits of a package in a repository, in bytes. [Scan] holds both headers in memory.
@@ -37,7 +37,7 @@ type Scanned struct {
 	// Path is the package's place in a repository, without the name of its file. It
 	// contains the digests of the main header and of the file as it was built, before
 	// reprosign signed it.
-	Path     rpmname.Path
+	Path     pkgname.RPMPath
 	IsSigned bool // by reprosign or by another program; no signature is verified
 
 	head *Package // only the lead and the two headers

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
-	"github.com/reprosign/reprosign/internal/pure/rpmindex"
+	"github.com/reprosign/reprosign/internal/repo/rpmindex"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 const (
@@ -89,7 +89,7 @@ func read(file string, readFile func(file string, limit int64) ([]byte, error)) 
 	}
 	var d document
 	if err == nil {
-		err = jsonerror.Plain(json.Unmarshal(text, &d))
+		err = savedtext.PlainJSONError(json.Unmarshal(text, &d))
 	}
 	switch {
 	case err != nil:

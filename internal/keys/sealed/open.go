@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/prompt"
+	"github.com/reprosign/reprosign/internal/base/input"
 	"github.com/reprosign/reprosign/internal/base/words"
 )
 
@@ -24,7 +24,7 @@ type Shares struct {
 	// shares, one per line.
 	Files []string
 	// Ask prompts a person for a share if the files have too few. An empty answer or
-	// [prompt.ErrNoTerminal] ends the prompting. It may be nil.
+	// [input.ErrNoTerminal] ends the prompting. It may be nil.
 	Ask func(ctx context.Context, question string) ([]byte, error)
 	// Warn is called for each invalid share that was not already reported in a prompt or in
 	// the error. It may be nil.
@@ -128,7 +128,7 @@ func (c *collection) add(source string, line []byte) {
 func (c *collection) ask(ctx context.Context, ask func(context.Context, string) ([]byte, error)) error {
 	for len(c.good) < c.file.Threshold {
 		answer, err := ask(ctx, c.question())
-		if errors.Is(err, prompt.ErrNoTerminal) || errors.Is(err, io.EOF) {
+		if errors.Is(err, input.ErrNoTerminal) || errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {

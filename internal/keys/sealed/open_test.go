@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/base/prompt"
+	"github.com/reprosign/reprosign/internal/base/input"
 	"github.com/reprosign/reprosign/internal/keys/sealed"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -105,7 +105,7 @@ func TestAPersonIsAskedUntilTheSharesSuffice(t *testing.T) {
 func TestWithoutAnAnswerTheErrorNamesTheBadShares(t *testing.T) {
 	h := three(t)
 	path := seal(t, secret, h.Group)
-	for _, reason := range []error{nil, prompt.ErrNoTerminal} {
+	for _, reason := range []error{nil, input.ErrNoTerminal} {
 		shares := h.Shares(t, path, "first", "first")
 		shares.Ask = func(context.Context, string) ([]byte, error) { return nil, reason }
 		_, err := open(t, path, shares)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/base/input"
 )
 
 const ageAdvice = "let age decrypt the share: reprosign share export SEALED HOLDER | age -d -i KEY"
@@ -110,7 +110,7 @@ func parseSSHKey(text []byte, passphrase func() ([]byte, error)) (*PrivateKey, e
 		}
 		defer clear(secret)
 		// Try each variant of secret, such as with and without surrounding white space.
-		err = secrettext.Try(secret, x509.IncorrectPasswordError, func(passphrase []byte) (err error) {
+		err = input.TryPassphrases(secret, x509.IncorrectPasswordError, func(passphrase []byte) (err error) {
 			private, err = ssh.ParseRawPrivateKeyWithPassphrase(text, passphrase)
 			return err
 		})

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/openpgp"
-	"github.com/reprosign/reprosign/internal/base/secrettext"
+	"github.com/reprosign/reprosign/internal/base/input"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
@@ -82,7 +82,7 @@ func (k *Existing) Use(ctx context.Context, use func(crypto.Signer) error) error
 		}
 		defer clear(passphrase)
 	}
-	return secrettext.Try(passphrase, openpgp.ErrPassphrase, func(p []byte) error { return k.chosen.Use(p, use) })
+	return input.TryPassphrases(passphrase, openpgp.ErrPassphrase, func(p []byte) error { return k.chosen.Use(p, use) })
 }
 
 // Forget overwrites all secret keys of the file in memory. It does nothing if k is nil.
@@ -122,7 +122,7 @@ func parseSecret[T any](path string, parse func([]byte) (T, error)) (T, error) {
 	if n == len(data) {
 		return none, fmt.Errorf("reading the secret key: %s has more than %d bytes", path, openpgp.MaxExportedKey)
 	}
-	cleaned, err := secrettext.Clean(data[:n])
+	cleaned, err := input.CleanSecret(data[:n])
 	if err != nil {
 		return none, fmt.Errorf("reading the secret key: %s: %w", path, err)
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
 )
 
 // offerTimeout is how long a download waits for a rebuilder to begin an upload. Rebuilders
@@ -154,9 +154,9 @@ func downloadStored(ctx context.Context, c *publisher.Client, out *outDir, artif
 		case bus.KindOf(err) == bus.KindNotFound: // removed or withdrawn meanwhile; the next request shows which
 			missing = append(missing, a)
 		case bus.KindOf(err) == bus.KindUnavailable:
-			return nil, failure.Advise(fmt.Errorf("downloading %s: %w", outputname.Short(a.Name), err), "run the command again to continue")
+			return nil, failure.Advise(fmt.Errorf("downloading %s: %w", artifactname.Short(a.Name), err), "run the command again to continue")
 		case err != nil:
-			return nil, fmt.Errorf("downloading %s: %w", outputname.Short(a.Name), err)
+			return nil, fmt.Errorf("downloading %s: %w", artifactname.Short(a.Name), err)
 		}
 	}
 	return missing, nil
@@ -168,7 +168,7 @@ func downloadArtifact(ctx context.Context, c *publisher.Client, out *outDir, a a
 		return err
 	}
 	defer from.Close()
-	return out.putArtifact(a, c.Progress.Reading(ctx, "downloading "+outputname.Short(a.Name), a.Size, from))
+	return out.putArtifact(a, c.Progress.Reading(ctx, "downloading "+artifactname.Short(a.Name), a.Size, from))
 }
 
 // requestArtifacts requests the delivery of artifacts from the coordinators. If they

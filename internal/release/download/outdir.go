@@ -20,11 +20,11 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/export"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/derive"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -79,7 +79,7 @@ func signatureFiles(b *evidence.Bundle, preferred []string, binary bool) ([]expo
 	var files []export.File
 	chosen := export.Signatures(b, preferred)
 	for _, a := range b.Artifacts.Files() {
-		name := outputname.Short(a.Name)
+		name := artifactname.Short(a.Name)
 		taken[name] = true
 		signature := chosen[a.Name]
 		if signature == nil {
@@ -124,7 +124,7 @@ func (o *outDir) missingArtifacts() (missing []attest.Artifact, err error) {
 // signatures. It returns an error if a different file has that name. For a file with
 // embedded signatures it also updates o; see [outDir.keepAttached].
 func (o *outDir) hasArtifact(a attest.Artifact) (bool, error) {
-	path := filepath.Join(o.path, outputname.Short(a.Name))
+	path := filepath.Join(o.path, artifactname.Short(a.Name))
 	if there, err := isFile(path); err != nil || !there {
 		return false, err
 	}
@@ -154,7 +154,7 @@ func (o *outDir) keepAttached(a attest.Artifact, f *os.File) error {
 		return fileExistsError(f.Name())
 	}
 	o.attached[a.Name] = true
-	name := outputname.Short(a.Name)
+	name := artifactname.Short(a.Name)
 	o.sidecars = slices.DeleteFunc(o.sidecars, func(f export.File) bool { return f.Name == name+".asc" || f.Name == name+".sig" })
 	return nil
 }
@@ -235,7 +235,7 @@ func (o *outDir) putArtifact(a attest.Artifact, content io.Reader) error {
 	if a.Kind == packaging.Executable {
 		mode = 0o755
 	}
-	return o.writeFile(outputname.Short(a.Name), mode, func(f *os.File) error {
+	return o.writeFile(artifactname.Short(a.Name), mode, func(f *os.File) error {
 		if err := o.checkArtifact(a, io.TeeReader(content, f), f.Name()); err != nil {
 			return err
 		}
@@ -259,7 +259,7 @@ func (o *outDir) finish() (paths []string, err error) {
 		}
 	}
 	for _, a := range o.artifacts {
-		path := filepath.Join(o.path, outputname.Short(a.Name))
+		path := filepath.Join(o.path, artifactname.Short(a.Name))
 		paths = append(paths, path)
 		// Hint at reprosign attach if the release has a signature to embed in this file,
 		// the file lacks it, and reprosign publish will not embed it either.

@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -98,7 +98,7 @@ func fetchFromRelease(ctx context.Context, c *publisher.Client, deadline time.Ti
 	if err := downloadMissing(ctx, c, deadline, out, []attest.Artifact{out.artifacts[i]}); err != nil {
 		return "", err
 	}
-	name := outputname.Short(out.artifacts[i].Name)
+	name := artifactname.Short(out.artifacts[i].Name)
 	for _, f := range out.sidecars {
 		if f.Name != name+".sig" {
 			continue

@@ -1,5 +1,7 @@
-// Package keyring checks the OpenPGP keys in a project's directory keyring/. When the
-// project is released, the script keyring/build turns them into keyring packages, which
+// Package keyring guards the keyring packages. [Read] checks the OpenPGP keys in a project's
+// directory keyring/, and [CheckRemovals] keeps a key in the policy while customers need it.
+//
+// When a project is released, the script keyring/build turns them into keyring packages, which
 // deliver keys to customers as an ordinary upgrade. Customers then trust these keys, and
 // nobody can review a key by reading its armor. The scripts in the directory are left to
 // human review.

@@ -18,8 +18,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/format/archivediff"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/format/builddiff"
 )
 
 // Comparison describes how a file that the publisher built locally differs from the
@@ -31,16 +31,16 @@ type Comparison struct {
 	OtherName string
 	// Difference is nil if only the name differs, or if Err explains why the contents could
 	// not be compared.
-	Difference *archivediff.Difference
+	Difference *builddiff.Difference
 	Err        error
 }
 
-// Lines describes the comparison as [archivediff.Describe] does.
+// Lines describes the comparison as [builddiff.Describe] does.
 func (c Comparison) Lines() (lines []string) {
 	if c.OtherName != "" {
-		lines = []string{archivediff.NameDiffers(c.OtherName)}
+		lines = []string{builddiff.NameDiffers(c.OtherName)}
 	}
-	return append(lines, archivediff.Describe(c.Difference, c.Err)...)
+	return append(lines, builddiff.Describe(c.Difference, c.Err)...)
 }
 
 // SignedOtherwiseError reports that a commit is already signed, with files that differ from
@@ -84,7 +84,7 @@ func (c *Client) compareClaim(ctx context.Context, release *query.Release, paths
 	// With only part of the claim, a rebuilt file of another name may belong to the rest of
 	// the claim, so it is left out.
 	if !isWholeClaim {
-		rebuilt = slices.DeleteFunc(rebuilt, func(f bus.RebuiltFile) bool { return indexByName(paths, outputname.Short(f.Name)) < 0 })
+		rebuilt = slices.DeleteFunc(rebuilt, func(f bus.RebuiltFile) bool { return indexByName(paths, artifactname.Short(f.Name)) < 0 })
 	}
 	counterparts, unpaired := pairRebuilt(rebuilt, paths)
 	for _, path := range paths {
@@ -101,7 +101,7 @@ func (c *Client) compareClaim(ctx context.Context, release *query.Release, paths
 				comparison.Difference, comparison.Err = c.CompareWithSigned(ctx, release.Release, *signed, path)
 			}
 		} else if f, found := counterparts[path]; found {
-			comparison.OtherName = differingName(path, outputname.Short(f.Name))
+			comparison.OtherName = differingName(path, artifactname.Short(f.Name))
 			if f.File.SHA256 != digest {
 				comparison.Difference, comparison.Err = c.compareWithRebuilt(ctx, release.Release, f, path)
 			}
@@ -138,7 +138,7 @@ func indexByName(paths []string, built string) int {
 func pairRebuilt(rebuilt []bus.RebuiltFile, paths []string) (byPath map[string]bus.RebuiltFile, unpaired []string) {
 	var names []string
 	for _, f := range rebuilt {
-		names = append(names, outputname.Short(f.Name))
+		names = append(names, artifactname.Short(f.Name))
 	}
 	byPath = map[string]bus.RebuiltFile{}
 	for i, name := range names {
@@ -149,7 +149,7 @@ func pairRebuilt(rebuilt []bus.RebuiltFile, paths []string) (byPath map[string]b
 		}
 		// No local file has this name, so look for a similar name. The match counts only if
 		// that local file is not paired yet.
-		at = archivediff.Counterpart(name, names, baseNames(paths))
+		at = builddiff.Counterpart(name, names, baseNames(paths))
 		if at < 0 || byPath[paths[at]].Name != "" {
 			unpaired = append(unpaired, name)
 			continue
@@ -169,7 +169,7 @@ func signedCounterpart(release *query.Release, path string, paths []string) *que
 	for _, a := range release.Artifacts {
 		signed = append(signed, a.Name)
 	}
-	at := archivediff.Counterpart(filepath.Base(path), baseNames(paths), signed)
+	at := builddiff.Counterpart(filepath.Base(path), baseNames(paths), signed)
 	if at < 0 {
 		return nil
 	}
@@ -201,7 +201,7 @@ func (c *Client) awaitRebuilt(ctx context.Context, release *query.Release) ([]bu
 	}
 }
 
-func (c *Client) compareWithRebuilt(ctx context.Context, release attest.Digest, f bus.RebuiltFile, path string) (*archivediff.Difference, error) {
+func (c *Client) compareWithRebuilt(ctx context.Context, release attest.Digest, f bus.RebuiltFile, path string) (*builddiff.Difference, error) {
 	if !f.Stored {
 		return nil, errors.New("the coordinators do not have the rebuilt file; no rebuilder has uploaded it yet, or it is empty or too large")
 	}
@@ -210,12 +210,12 @@ func (c *Client) compareWithRebuilt(ctx context.Context, release attest.Digest, 
 		return nil, fmt.Errorf("downloading the rebuilders' file: %w", err)
 	}
 	defer from.Close()
-	return compareWithDownload(ctx, path, c.Progress.Reading(ctx, "downloading "+outputname.Short(f.Name), f.File.Size, from))
+	return compareWithDownload(ctx, path, c.Progress.Reading(ctx, "downloading "+artifactname.Short(f.Name), f.File.Size, from))
 }
 
 // CompareWithSigned downloads artifact, a signed file of release, and compares the local
 // file at path with it. It trusts the coordinator about which file is signed.
-func (c *Client) CompareWithSigned(ctx context.Context, release attest.Digest, artifact query.Artifact, path string) (*archivediff.Difference, error) {
+func (c *Client) CompareWithSigned(ctx context.Context, release attest.Digest, artifact query.Artifact, path string) (*builddiff.Difference, error) {
 	defer c.Progress.Idle()
 	a := attest.Artifact{Name: cmp.Or(artifact.Qualified, artifact.Name), Size: artifact.Size, SHA256: artifact.SHA256}
 	if a.Size == 0 {
@@ -234,7 +234,7 @@ func (c *Client) CompareWithSigned(ctx context.Context, release attest.Digest, a
 
 // compareWithDownload compares the file at path with the data read from download. It stores
 // the data in a temporary file, because a zip file is read from its end.
-func compareWithDownload(ctx context.Context, path string, download io.Reader) (_ *archivediff.Difference, err error) {
+func compareWithDownload(ctx context.Context, path string, download io.Reader) (_ *builddiff.Difference, err error) {
 	dir, err := os.MkdirTemp("", "reprosign-compare-")
 	if err != nil {
 		return nil, err
@@ -244,7 +244,7 @@ func compareWithDownload(ctx context.Context, path string, download io.Reader) (
 	if err := durable.Copy(reference, download, 0o600); err != nil {
 		return nil, fmt.Errorf("downloading the rebuilders' file: %w", err)
 	}
-	return archivediff.CompareFiles(ctx, path, reference)
+	return builddiff.CompareFiles(ctx, path, reference)
 }
 
 // awaitUpload requests the artifact a, and waits until the coordinators have it. A

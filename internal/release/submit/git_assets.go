@@ -5,8 +5,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/client/verify"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
@@ -24,7 +24,7 @@ func WarnOfRenamedAssets(p publisher.Progress, recipe attest.Recipe, files attes
 		if attest.IsDerived(a.Name) || strings.HasSuffix(a.Name, ".rpm") {
 			continue
 		}
-		name := outputname.Short(a.Name)
+		name := artifactname.Short(a.Name)
 		asset := strings.TrimSuffix(verify.AssetName(name), ".") // GitHub also drops a dot at the end
 		if asset != name {
 			p.Warnf("a release on GitHub renames %s to %s, so sha256sum --check would not find the download", name, asset)

@@ -11,10 +11,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/release/reason"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/project"
-	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // earlierRelease is a release of the same source or commit that was requested before.
@@ -243,7 +243,7 @@ func (c *Client) checkClaimMatches(ctx context.Context, s *bus.ReleaseStatus, cl
 			err = fmt.Errorf("its artifact set is %v, not %v", report.Verdict.Set, claim.Set)
 		}
 	} else if at := slices.IndexFunc(*claim.Files, func(a attest.Artifact) bool { return report.Covers(a) != nil }); at >= 0 {
-		err = fmt.Errorf("your %s is not one of its files", outputname.Short((*claim.Files)[at].Name))
+		err = fmt.Errorf("your %s is not one of its files", artifactname.Short((*claim.Files)[at].Name))
 	}
 	if err != nil {
 		return failure.Advise(failure.New(failure.Refused, &SignedOtherwiseError{query.Describe(s), err}),

@@ -50,7 +50,7 @@ func (f FinalVersions) IsPrerelease(version string) bool {
 // had the version of a pre-release. It returns "" if there is none.
 //
 // A package spells the first hyphen of a tag's version so that it sorts before the part in
-// front of the hyphen. Nothing else may be respelled (see package tagpackage), so that part
+// front of the hyphen. Nothing else may be respelled (see package pkgname), so that part
 // must be a final version.
 func (f FinalVersions) outranked(kind, version string) string {
 	front := version[:strings.IndexAny(version+"+", "-~+")]

@@ -7,7 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -55,7 +55,7 @@ func TestAPrereleaseWithoutAHyphenOutranksItsFinalVersion(t *testing.T) {
 		if !c.isPrerelease || c.declared != "" {
 			continue
 		}
-		inPackage := tagpackage.FromTag(packaging.Deb, c.version)
+		inPackage := pkgname.VersionFromTag(packaging.Deb, c.version)
 		if isHigher := packaging.CompareVersions(inPackage, leadingNumbers.FindString(c.version)) > 0; isHigher != (got != "") {
 			t.Errorf("%s is refused: got %t, but apt's order for %s says %t", c.version, got != "", inPackage, isHigher)
 		}

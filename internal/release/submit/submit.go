@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/reason"
 	"github.com/reprosign/reprosign/internal/source/archive"
-	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // Request is a release that is ready to be requested. It may have a claim, the digests of

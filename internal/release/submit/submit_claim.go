@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 )
 
 // saltDomain is the domain separation prefix of the message that [saltOf] signs. It cannot
@@ -58,7 +58,7 @@ func claimOf(key attest.SigningKey, r attest.Request, files attest.Artifacts, pa
 	files.Sort()
 	// Use the names under which rebuilders vote on the files. Renaming can change the
 	// order.
-	files = outputname.DecidedSet(r, files)
+	files = artifactname.DecidedSet(r, files)
 	files.Sort()
 	set, err := files.SetDigest()
 	if err != nil {
@@ -160,7 +160,7 @@ func hashFile(path string, r attest.Request) (attest.Artifact, error) {
 		return attest.Artifact{}, fmt.Errorf("reading %s: %w", path, err)
 	}
 	name := filepath.Base(path)
-	kind := outputname.Kind(r, name, f, info.Size())
+	kind := artifactname.Kind(r, name, f, info.Size())
 	if kind == packaging.Deb {
 		// Undo the changes that apt makes to the name of a downloaded package.
 		name = verify.ArchiveName(name)

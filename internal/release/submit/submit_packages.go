@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // PreviewPublication reports which of the packages at paths reprosign publish would leave
@@ -21,7 +21,7 @@ import (
 // warnings, because the packages may not be meant for a repository. It returns the number
 // of warnings.
 func PreviewPublication(p publisher.Progress, recipe attest.Recipe, paths []string) (warnings int) {
-	preview := repository.PreviewFiles(paths, recipe.Backend == attest.GitBackend)
+	preview := repodir.PreviewFiles(paths, recipe.Backend == attest.GitBackend)
 	for _, choice := range preview.Choices {
 		p.Notef("%v", choice)
 	}
@@ -47,11 +47,11 @@ func AdviseFileName(err error) error {
 // misspelled dependency, so that the faulty package does not use up its version number.
 func (c *Client) checkClaimed(ctx context.Context, q attest.Request, claimed []string) (warnings int, _ error) {
 	for _, path := range claimed {
-		err := repository.CheckPackage(path)
+		err := repodir.CheckPackage(path)
 		if err == nil {
 			continue
 		}
-		if errors.Is(err, repository.ErrMisspelled) && !c.isDecided(ctx, q.Suite, path) {
+		if errors.Is(err, repodir.ErrMisspelled) && !c.isDecided(ctx, q.Suite, path) {
 			return 0, failure.Advise(fmt.Errorf("%s: %w", path, err), "nothing was requested")
 		}
 		c.warnOfRefusal(path, err)
@@ -94,7 +94,7 @@ func (c *Client) ReviewFetched(b Batch, results []WaitResult, claimed []string) 
 		return
 	}
 	for _, path := range fetched {
-		if err := repository.CheckPackage(path); err != nil {
+		if err := repodir.CheckPackage(path); err != nil {
 			c.warnOfRefusal(path, err)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -52,7 +52,7 @@ func (run *publishRun) checkOneArchitecture(listed []repoindex.Entry) error {
 // for amd64. Another spelling gets its own warning, and must not be mistaken for a second
 // architecture.
 func (run *publishRun) clientArchitecture(architecture string) string {
-	return repository.ClientsArchitecture(run.format.Name, architecture)
+	return repodir.ClientsArchitecture(run.format.Name, architecture)
 }
 
 // architecturesByPackage returns the architecture of each package in listed, by package
@@ -69,7 +69,7 @@ func (run *publishRun) architecturesByPackage(listed []repoindex.Entry) map[stri
 	return byPackage
 }
 
-func describeMix(file repository.PackageFile, others ...string) string {
+func describeMix(file repodir.PackageFile, others ...string) string {
 	return fmt.Sprintf("%s is for %s, but a pacman database serves one architecture, and this database is for %s", file.Path, file.Architecture, words.And(others))
 }
 

@@ -20,11 +20,11 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/export"
 	"github.com/reprosign/reprosign/internal/client/query"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/derive"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
 	"github.com/reprosign/reprosign/internal/release/download"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
@@ -203,7 +203,7 @@ func (a *attacher) findListed(givenPath string, scanned *rpmfile.Scanned) (strin
 	if !isListed {
 		return "", false
 	}
-	repoPath, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
+	repoPath, _ := pkgname.ParseRPMPath(e.File) // The index parser has rejected malformed paths.
 	if repoPath.Certificate != "" && !slices.Contains(a.currentKeys, repoPath.Certificate) {
 		return "", false
 	}
@@ -224,7 +224,7 @@ func (a *attacher) findListed(givenPath string, scanned *rpmfile.Scanned) (strin
 // The stored file must be reused because the bytes at a repository path must never change,
 // and a release that was lost in a restore from backup gets different signatures when it is
 // submitted again. The signer verifies the stored file's signature.
-func (a *attacher) findStored(ctx context.Context, repoPath rpmname.Path, chosen headerSignature) (string, error) {
+func (a *attacher) findStored(ctx context.Context, repoPath pkgname.RPMPath, chosen headerSignature) (string, error) {
 	repoPath.Certificate = chosen.Certificate
 	repoPath.FileName = chosen.fileName
 	if _, isListed := a.listed[repoPath.Built]; isListed {
@@ -326,7 +326,7 @@ func (run *publishRun) readSignatures(ctx context.Context, release attest.Digest
 			return err
 		}
 		for _, s := range embedded.Signatures {
-			signatures = append(signatures, headerSignature{s, outputname.Short(files[i].Name)})
+			signatures = append(signatures, headerSignature{s, artifactname.Short(files[i].Name)})
 		}
 		return nil
 	})
@@ -453,7 +453,7 @@ func (a *attacher) adviseHeaderSignature(report *evidence.Report) string {
 // it, and returns the path of the signed file. It returns [download.ErrNoCopy] if no release has
 // that signature. If e names no certificate of reprosign, it returns downloaded itself.
 func (run *publishRun) signAsListed(ctx context.Context, e repoindex.Entry, downloaded string) (string, error) {
-	repoPath, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
+	repoPath, _ := pkgname.ParseRPMPath(e.File) // The index parser has rejected malformed paths.
 	if repoPath.Certificate == "" {
 		return downloaded, nil // The build itself has signed the package.
 	}

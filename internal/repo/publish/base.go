@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -165,7 +165,7 @@ func (b *base) checkHasLast(ctx context.Context, last *bus.IndexStatus) error {
 	x, err := signindex.Read(b.path)
 	if err != nil {
 		// The error is not wrapped, because its advice is for those who write an index themselves.
-		return b.adviseRepair(fmt.Errorf("%s: %w: %s", b.request.place(), repository.ErrDamaged, err.Error()))
+		return b.adviseRepair(fmt.Errorf("%s: %w: %s", b.request.place(), repodir.ErrDamaged, err.Error()))
 	}
 	files := filesDatabaseOf(x)
 	// The copy is current if x is the last signed file. For pacman, the last signed file

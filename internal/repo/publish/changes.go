@@ -4,22 +4,22 @@ import (
 	"sync"
 
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
 // compareAhead starts to compare x with the entries in before, in the background, so that
 // the comparison runs while the signer works. The returned function waits for the result.
-func (run *publishRun) compareAhead(before []repoindex.Entry, x *signindex.Index) (await func() (offer.Difference, error)) {
-	await = sync.OnceValues(func() (offer.Difference, error) {
+func (run *publishRun) compareAhead(before []repoindex.Entry, x *signindex.Index) (await func() (history.Difference, error)) {
+	await = sync.OnceValues(func() (history.Difference, error) {
 		after, err := x.Entries()
 		if err != nil {
-			return offer.Difference{}, err
+			return history.Difference{}, err
 		}
 		// An apt index can repeat the component main under a second name, its twin. Treat
 		// both as main, so that no change is reported twice.
 		twin := twinIn(run.format.Name, x.Path)
-		return offer.Between(run.format, withTwinAsMain(before, twin), withTwinAsMain(after, twin)), nil
+		return history.Between(run.format, withTwinAsMain(before, twin), withTwinAsMain(after, twin)), nil
 	})
 	go func() { _, _ = await() }() // The next call gets the result.
 	return await
@@ -27,7 +27,7 @@ func (run *publishRun) compareAhead(before []repoindex.Entry, x *signindex.Index
 
 // recordChanges appends to run.changes what the newly published index changes for clients.
 // It warns about new files that clients will not install.
-func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, error)) {
+func (run *publishRun) recordChanges(awaitDifference func() (history.Difference, error)) {
 	// A rollback prints its own plan. On a remote it can also change packages outside that
 	// plan, so its changes are recorded there.
 	if run.request.IsRollback && !run.request.site.isRemote() {
@@ -39,7 +39,7 @@ func (run *publishRun) recordChanges(awaitDifference func() (offer.Difference, e
 		return
 	}
 	if run.changes == nil {
-		run.changes = []offer.Update{}
+		run.changes = []history.Update{}
 	}
 	run.changes = append(run.changes, difference.Updates()...)
 	if run.request.IsRollback {

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -129,6 +129,6 @@ func isSameRelease(a, b repoindex.Entry) bool {
 
 // isSamePackage reports whether two entries have the same name, and are for the same machines.
 func isSamePackage(a, b repoindex.Entry) bool {
-	machines := func(e repoindex.Entry) string { return repository.ClientsArchitecture(policy.IndexApt, e.Architecture) }
+	machines := func(e repoindex.Entry) string { return repodir.ClientsArchitecture(policy.IndexApt, e.Architecture) }
 	return a.Name == b.Name && machines(a) == machines(b)
 }

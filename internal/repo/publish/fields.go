@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -30,7 +30,7 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 	}
 	var fields []deb822.Field
 	for _, text := range p.Fields {
-		f, err := repository.ParseField(text)
+		f, err := repodir.ParseField(text)
 		if err != nil {
 			return nil, failure.Usagef("--field: %w", err)
 		}
@@ -39,7 +39,7 @@ func (p Publication) parseFields(format *indexformat.Format) ([]deb822.Field, er
 	if p.Keep == "" {
 		return fields, nil
 	}
-	keep, err := repository.ParseKeep(p.Keep)
+	keep, err := repodir.ParseKeep(p.Keep)
 	if err != nil {
 		return nil, failure.Usagef("--keep: %w", err)
 	}
@@ -56,7 +56,7 @@ func (b *base) defaultFields() []deb822.Field {
 	origin := []deb822.Field{{Name: "Origin", Value: b.Policy.Log.Origin}}
 	// The place has lost a repository that was signed before.
 	if b.last != nil {
-		if signed, _ := repository.ParseFields(b.last.Content); signed.Has("Origin") {
+		if signed, _ := repodir.ParseFields(b.last.Content); signed.Has("Origin") {
 			return origin
 		}
 		return nil
@@ -76,7 +76,7 @@ func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
 	if b.lastIfDirectoryHasNoIndex() == nil || b.request.Restore || !b.format.ManyVersions {
 		return nil
 	}
-	fields, err := repository.ParseFields(b.last.Content)
+	fields, err := repodir.ParseFields(b.last.Content)
 	if err == nil && len(fields) > 0 {
 		_, err = signindex.VerifySigned(ctx, b.publishRun.Client, b.last)
 	}
@@ -84,7 +84,7 @@ func (b *base) inheritedFields(ctx context.Context) []deb822.Field {
 		b.Progress.Warnf("the new repository does not get Origin, Label and the other settings of the last signed index, unless --field and --keep set them: %v", err)
 		return nil
 	}
-	return repository.FieldsUnder(b.target.PublishedAs(b.format), fields)
+	return repodir.FieldsUnder(b.target.PublishedAs(b.format), fields)
 }
 
 // checkReleaseInfo refuses the Release file next if it differs from before in a way that apt's users

@@ -12,10 +12,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -120,7 +119,7 @@ func newRun(c *publisher.Client, p Publication, t signindex.Target) (*publishRun
 }
 
 func packagesFor(format *indexformat.Format, files []string) []string {
-	return slices.DeleteFunc(slices.Clone(files), func(file string) bool { return repository.EndingOf(format, file) == "" })
+	return slices.DeleteFunc(slices.Clone(files), func(file string) bool { return repodir.EndingOf(format, file) == "" })
 }
 
 // keepFormatsWithIndex returns the formats for which the policy has an index that matches
@@ -174,7 +173,7 @@ func (p Publication) formats() ([]policy.IndexFormat, error) {
 		// A format counts if one of the files has it or, without files, if a directory has
 		// its index. It must fit into one directory with the first format that was found.
 		isNamed := len(packagesFor(f, files)) > 0
-		hasIndex := func(dir string) bool { return repository.Find(dir, f.Name) != nil }
+		hasIndex := func(dir string) bool { return repodir.Find(dir, f.Name) != nil }
 		isThere := len(files) == 0 && (hasIndex(p.Dir) || slices.ContainsFunc(p.copies, hasIndex))
 		fits := len(formats) == 0 || indexformat.CanShareDirectory(formats[0], f.Name)
 		if isNamed && !fits {
@@ -197,10 +196,10 @@ func checkIsPackage(file string) error {
 	}
 	var endings []string
 	for _, f := range indexformat.All() {
-		if repository.EndingOf(f, file) != "" {
+		if repodir.EndingOf(f, file) != "" {
 			return nil
 		}
-		endings = append(endings, repository.Endings(f)...)
+		endings = append(endings, repodir.Endings(f)...)
 	}
 	return failure.New(failure.Usage, &NotPackageError{File: file, endings: endings})
 }
@@ -226,7 +225,7 @@ func (run *publishRun) prepareFiles(ctx context.Context, scratch *scratchDirecto
 
 func checkPackages(files []string) error {
 	for _, file := range files {
-		if err := repository.CheckPackage(file); err != nil {
+		if err := repodir.CheckPackage(file); err != nil {
 			return fmt.Errorf("adding %s: %w", file, err)
 		}
 	}
@@ -247,7 +246,7 @@ func (run *publishRun) joinOtherIndexes(ctx context.Context, runs []*publishRun)
 		return err
 	}
 	for _, other := range runs {
-		for _, found := range repository.Find(run.request.Dir, other.format.Name) {
+		for _, found := range repodir.Find(run.request.Dir, other.format.Name) {
 			if signindex.OwnerOf(found, other.format) == other.target.Name() && other != run {
 				run.request.Restore = false
 				run.copyKeepFrom(found.Current)
@@ -261,8 +260,8 @@ func (run *publishRun) joinOtherIndexes(ctx context.Context, runs []*publishRun)
 // unless the user has passed --keep.
 func (run *publishRun) copyKeepFrom(indexPath string) {
 	content, _ := os.ReadFile(indexPath) // The run for that index reports its faults.
-	fields, _ := repository.ParseFields(content)
-	if keep, err := repository.ParseKeep(fields.Get(indexrecord.KeepField)); err == nil && run.request.Keep == "" {
+	fields, _ := repodir.ParseFields(content)
+	if keep, err := repodir.ParseKeep(fields.Get(indexformat.KeepField)); err == nil && run.request.Keep == "" {
 		run.request.fields = append(run.request.fields, keep)
 	}
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // chooseVariants returns those of files that are to be published. If several are variants
 // of one package, it keeps the one that runs on more machines; see
-// [repository.ChooseVariants]. It prints a note for each choice.
+// [repodir.ChooseVariants]. It prints a note for each choice.
 func chooseVariants(c *publisher.Client, files []string) []string {
-	kept, choices := repository.ChooseVariants(files)
+	kept, choices := repodir.ChooseVariants(files)
 	for _, choice := range choices {
 		c.Progress.Notef("%v", choice)
 	}
@@ -57,7 +57,7 @@ func (run *publishRun) reviewGiven(start *startingPoint) error {
 	return run.checkOneArchitecture(start.awaitListed())
 }
 
-func (run *publishRun) warnOfFileName(file repository.PackageFile, name string) {
+func (run *publishRun) warnOfFileName(file repodir.PackageFile, name string) {
 	if facts := file.Misstated(); len(facts) > 0 {
 		run.Progress.Warnf("%s is named after another %s: clients see it as %s %s for %s; check that you have built the right file",
 			name, words.And(facts), file.Name, file.Version, file.Architecture)
@@ -69,7 +69,7 @@ func (run *publishRun) warnOfFileName(file repository.PackageFile, name string) 
 func (run *publishRun) checkDistributions(start *startingPoint) error {
 	var added []packaging.Description
 	for _, file := range run.inspected {
-		if file.Kind == packaging.RPM && repository.DistributionOf(file.Version) != "" {
+		if file.Kind == packaging.RPM && repodir.DistributionOf(file.Version) != "" {
 			added = append(added, file.Description)
 		}
 	}
@@ -83,10 +83,10 @@ func (run *publishRun) checkDistributions(start *startingPoint) error {
 			listed = append(listed, packaging.Description{Name: e.Name, Version: e.Version, Architecture: e.Architecture})
 		}
 	}
-	if mixed := repository.FindMixedDistributions(added, listed); len(mixed) > 0 && !p.Restore && !p.AcceptsLosses {
+	if mixed := repodir.FindMixedDistributions(added, listed); len(mixed) > 0 && !p.Restore && !p.AcceptsLosses {
 		return failure.Advise(publisher.Refusedf("%s", mixed[0]), "if all your customers are to get that build, run `%s`", publishCommand(run.Client, p, "--yes"))
 	}
-	for _, warning := range repository.WarnOfDistributions(added, listed) {
+	for _, warning := range repodir.WarnOfDistributions(added, listed) {
 		run.Progress.Warnf("%s", warning)
 	}
 	return nil
@@ -99,7 +99,7 @@ func (a *attacher) checkDependencies(scanned *rpmfile.Scanned) error {
 	if _, isListed := a.listed[scanned.Path.Built]; isListed || a.request.IsRollback {
 		return nil
 	}
-	warnings, err := repository.CheckDependencies(&scanned.Package)
+	warnings, err := repodir.CheckDependencies(&scanned.Package)
 	for _, warning := range warnings {
 		a.Progress.Warnf("%s", warning)
 	}
@@ -110,13 +110,13 @@ func (a *attacher) checkDependencies(scanned *rpmfile.Scanned) error {
 // same machines, than every file that the user passed. The user may wrongly expect clients
 // to go back to the older version. It is called if the run needs no new index.
 func (run *publishRun) warnOfOlderGiven(listed []repoindex.Entry) {
-	given := map[string][]repository.PackageFile{}
+	given := map[string][]repodir.PackageFile{}
 	for _, file := range run.inspected {
 		given[file.Name] = append(given[file.Name], file)
 	}
 	var older, preferred []string
 	for _, e := range slices.Backward(listed) { // The newest version of a package comes last.
-		isNotOutranked := func(file repository.PackageFile) bool {
+		isNotOutranked := func(file repodir.PackageFile) bool {
 			return !run.format.ServesAllOf(e.Architecture, file.Architecture) || run.format.CompareVersions(file.Version, e.Version) >= 0
 		}
 		if files := given[e.Name]; len(files) > 0 && !slices.ContainsFunc(files, isNotOutranked) {

@@ -16,8 +16,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/issuer"
+	"github.com/reprosign/reprosign/internal/format/pgpissuer"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 const keepToolAdvice = "keep your tool, and let its hook sign (docs/guides/move-a-repository.md)"
@@ -27,7 +27,7 @@ const keepToolAdvice = "keep your tool, and let its hook sign (docs/guides/move-
 // command that avoids the losses.
 type migration struct {
 	run *publishRun
-	old *repository.Predecessor
+	old *repodir.Predecessor
 }
 
 // findMigration returns a migration if the directory has another tool's index under the
@@ -57,7 +57,7 @@ func (run *publishRun) findMigration(ctx context.Context) (*migration, error) {
 		return nil, failure.Advise(err, keepToolAdvice)
 	}
 	m := &migration{run, old}
-	if !deb822.Paragraph(run.request.fields).Has(repository.ComponentsField) && !run.request.Restore {
+	if !deb822.Paragraph(run.request.fields).Has(repodir.ComponentsField) && !run.request.Restore {
 		return nil, m.advise(foreign)
 	}
 	return m, nil
@@ -126,7 +126,7 @@ func (m *migration) leftOut() ([]repoindex.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return repository.NotReplacedBy(policy.IndexApt, m.old.Packages, keepFields, p.Add)
+	return repodir.NotReplacedBy(policy.IndexApt, m.old.Packages, keepFields, p.Add)
 }
 
 // losses describes each way in which the Release file next would break the clients of the
@@ -165,7 +165,7 @@ func (m *migration) lostArchitectures(next *repoindex.Release) (losses []string)
 // the keys that signed the old index, or that its Signed-By field allows.
 func (m *migration) lostKeys() (losses []string) {
 	signers := signersIn(m.old.Dir)
-	hasSigned := func(c policy.Certificate) bool { return slices.Contains(signers, issuer.KeyIDOf(c.Fingerprint)) }
+	hasSigned := func(c policy.Certificate) bool { return slices.Contains(signers, pgpissuer.KeyIDOf(c.Fingerprint)) }
 	isAllowed := func(c policy.Certificate) bool {
 		return strings.Contains(strings.ToUpper(m.old.SignedBy), c.Fingerprint)
 	}
@@ -181,10 +181,10 @@ func (m *migration) lostKeys() (losses []string) {
 
 // signersIn returns the IDs of the keys that have signed the Release file in dir. It
 // ignores signatures that it cannot read.
-func signersIn(dir string) (signers []issuer.KeyID) {
+func signersIn(dir string) (signers []pgpissuer.KeyID) {
 	for _, name := range []string{"InRelease", "Release.gpg"} {
 		signature, _ := os.ReadFile(filepath.Join(dir, name)) // A repository may have either file, or neither.
-		named, _ := issuer.KeyIDs(signature)
+		named, _ := pgpissuer.KeyIDs(signature)
 		signers = append(signers, named...)
 	}
 	return signers

@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -20,11 +20,11 @@ import (
 // If that publishes an index, open also returns its result. If the policy has renamed the
 // index, the opened repository takes over the packages that were published under the
 // earlier name.
-func (run *publishRun) open(ctx context.Context) (*repository.Repository, *signindex.Result, error) {
+func (run *publishRun) open(ctx context.Context) (*repodir.Repository, *signindex.Result, error) {
 	dir := run.request.Dir
 	name := run.target.PublishedAs(run.format)
 	var earlierNames []string
-	for _, found := range repository.Find(dir, run.format.Name) {
+	for _, found := range repodir.Find(dir, run.format.Name) {
 		// Collect the names under which the run's index was published before a rename.
 		// Refuse if another index of the policy has the run's name, both here and in the
 		// policy.
@@ -55,7 +55,7 @@ func (run *publishRun) open(ctx context.Context) (*repository.Repository, *signi
 
 func (run *publishRun) errOtherOwner(name string, owner signindex.Name) error {
 	advice := "if both indexes are meant to be on this host, publish each of them in a directory of its own"
-	if name != repository.Repodata {
+	if name != repodir.Repodata {
 		advice += ", or have the admins change published_as for one of them"
 	}
 	err := failure.Usagef("%s in %s is %v, not %v", name, run.request.place(), owner, run.target.Name())
@@ -68,7 +68,7 @@ func poolFilesIn(t signindex.Target, dir string) []string {
 	if err != nil {
 		return nil
 	}
-	return repository.PoolFiles(dir, format.Name, t.PublishedAs(format))
+	return repodir.PoolFiles(dir, format.Name, t.PublishedAs(format))
 }
 
 // isPublishedAs reports whether the policy has the index n, and publishes it under name.
@@ -88,7 +88,7 @@ func isPublishedAs(c *publisher.Client, n signindex.Name, name string) bool {
 // openNamed opens the repository that clients know as name, waiting while another process
 // holds its lock. It then finishes any interrupted run, and returns the result of
 // [publishRun.finishEarlier].
-func (run *publishRun) openNamed(ctx context.Context, name string) (r *repository.Repository, result *signindex.Result, err error) {
+func (run *publishRun) openNamed(ctx context.Context, name string) (r *repodir.Repository, result *signindex.Result, err error) {
 	open := run.cache.Open
 	if run.request.Restore || run.request.site.isRemote() { // An interrupted upload can leave parts of an index.
 		open = run.cache.OpenToRestore
@@ -97,7 +97,7 @@ func (run *publishRun) openNamed(ctx context.Context, name string) (r *repositor
 		r, err = open(run.request.Dir, run.target.Index.Format, name)
 		return err
 	})
-	if errors.Is(err, repository.ErrDamaged) {
+	if errors.Is(err, repodir.ErrDamaged) {
 		err = run.adviseRepair(err)
 	}
 	if err != nil {
@@ -110,12 +110,12 @@ func (run *publishRun) openNamed(ctx context.Context, name string) (r *repositor
 	return r, result, nil
 }
 
-// awaitLock calls open repeatedly while it fails with [repository.ErrInUse], until the
+// awaitLock calls open repeatedly while it fails with [repodir.ErrInUse], until the
 // deadline. name identifies the repository in messages.
 func (run *publishRun) awaitLock(ctx context.Context, name string, open func() error) error {
 	return run.Poll(ctx, func() (reason string, err error) {
 		err = open()
-		if errors.Is(err, repository.ErrInUse) {
+		if errors.Is(err, repodir.ErrInUse) {
 			return fmt.Sprintf("another process is publishing %s in %s", name, run.request.Dir), nil
 		}
 		return "", err
@@ -125,7 +125,7 @@ func (run *publishRun) awaitLock(ctx context.Context, name string, open func() e
 // finishEarlier gets the pending index of an interrupted run signed and publishes it, or
 // discards it if it is refused or was deleted. It returns a result only if it has published
 // an index.
-func (run *publishRun) finishEarlier(ctx context.Context, r *repository.Repository) (*signindex.Result, error) {
+func (run *publishRun) finishEarlier(ctx context.Context, r *repodir.Repository) (*signindex.Result, error) {
 	pending, isPending := r.Pending()
 	if !isPending {
 		return nil, nil

@@ -3,7 +3,7 @@ package publish
 import (
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -11,9 +11,9 @@ import (
 // install, because a higher version is listed. A large publication is split into rounds,
 // each with its own index. reviewOutranked skips the packages that an earlier round has
 // added, because the user then means to add several versions.
-func (run *publishRun) reviewOutranked(difference offer.Difference) {
+func (run *publishRun) reviewOutranked(difference history.Difference) {
 	added := run.request.addedPackages
-	rivals := slices.DeleteFunc(difference.Outranked(), func(r offer.Rival) bool { return added[r.New.Name] })
+	rivals := slices.DeleteFunc(difference.Outranked(), func(r history.Rival) bool { return added[r.New.Name] })
 	for _, f := range difference.Added() {
 		added[f.Name] = true
 	}

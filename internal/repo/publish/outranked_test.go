@@ -5,8 +5,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -18,6 +18,6 @@ func TestOlderVersionsInLaterRoundsCauseNoWarning(t *testing.T) {
 	format := testkit.Must(indexformat.Lookup(policy.IndexRPM))
 	entries := entriesNamed("app=3-1=noarch app=2-1=noarch app=1-1=noarch")
 	for i := range entries {
-		run.newRound(i, nil).reviewOutranked(offer.Between(format, entries[:i], entries[:i+1]))
+		run.newRound(i, nil).reviewOutranked(history.Between(format, entries[:i], entries[:i+1]))
 	}
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexhealth"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/service/health"
-	"github.com/reprosign/reprosign/internal/service/indexhealth"
 )
 
 // productIndex is the last signed version of an index that lists products: the projects that
@@ -91,7 +91,7 @@ func readProductIndexes(ctx context.Context, c *publisher.Client, suite *policy.
 func checkNoFormatIsDropped(ctx context.Context, c *publisher.Client, p Publication, indexes []productIndex) error {
 	for _, own := range indexes {
 		for _, path := range p.Add {
-			file, err := repository.InspectFor(own.Index.Format, path)
+			file, err := repodir.InspectFor(own.Index.Format, path)
 			if err != nil {
 				continue // The file has the other format.
 			}

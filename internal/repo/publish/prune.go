@@ -10,9 +10,9 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -51,15 +51,15 @@ func (run *publishRun) adviseRoom(err error) error {
 func (run *publishRun) makeRoom(ctx context.Context) (err error) {
 	p := run.request
 	name := run.target.PublishedAs(run.format)
-	isOwn := func(f repository.Found) bool {
+	isOwn := func(f repodir.Found) bool {
 		return f.Name == name && signindex.OwnerOf(f, run.format) == run.target.Name()
 	}
-	if p.Prune == nil || p.site.isRemote() || !slices.ContainsFunc(repository.Find(p.Dir, run.format.Name), isOwn) {
+	if p.Prune == nil || p.site.isRemote() || !slices.ContainsFunc(repodir.Find(p.Dir, run.format.Name), isOwn) {
 		return nil
 	}
-	var room *repository.Room
+	var room *repodir.Room
 	err = run.awaitLock(ctx, name, func() (err error) {
-		room, err = repository.OpenRoom(p.Dir, run.format.Name, name)
+		room, err = repodir.OpenRoom(p.Dir, run.format.Name, name)
 		return err
 	})
 	if err != nil {
@@ -84,7 +84,7 @@ func (run *publishRun) makeRoom(ctx context.Context) (err error) {
 func (run *publishRun) reportDeleted(files []string) {
 	var names []string
 	for _, file := range files {
-		if at, err := rpmname.ParsePath(file); err == nil {
+		if at, err := pkgname.ParseRPMPath(file); err == nil {
 			file = at.FileName
 		}
 		names = append(names, words.Plain(file))
@@ -114,8 +114,8 @@ func (run *publishRun) prune() error {
 }
 
 // listedByAll returns the files that the indexes in a directory list, whichever tool wrote them.
-func listedByAll(r *repository.Repository, dir string, format *indexformat.Format) (map[string]bool, error) {
-	for _, found := range repository.Find(dir, format.Name) {
+func listedByAll(r *repodir.Repository, dir string, format *indexformat.Format) (map[string]bool, error) {
+	for _, found := range repodir.Find(dir, format.Name) {
 		// A note is the request of an index that is written, but not yet published.
 		if found.Note != nil {
 			return nil, fmt.Errorf("a run that publishes %s has not finished, and may need any file", found.Name)

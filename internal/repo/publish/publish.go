@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
-// Publication describes a change to a repository that package [repository] manages.
+// Publication describes a change to a repository that package [repodir] manages.
 // [All] applies it with one run ([publishRun]) for each index. A run has
 // several rounds, each with its own signed index, if it adds more rpm packages than the
 // signer reads at once.

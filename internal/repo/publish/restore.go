@@ -18,9 +18,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/release/download"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -148,11 +148,11 @@ func (b *base) checkNotNewerThan(decision attest.IndexDecision) error {
 
 // resetToLast resets the content of r's next index to that of the last signed index,
 // without the withdrawn packages.
-func (b *base) resetToLast(ctx context.Context, r *repository.Repository) error {
+func (b *base) resetToLast(ctx context.Context, r *repodir.Repository) error {
 	r.Renew() // force a new index, which also replaces damaged signatures
 	if b.last != nil {
 		err := r.Adopt(b.last.Content, signindex.ListOpener(ctx, b.publishRun.Client, b.last))
-		if errors.Is(err, repository.ErrOtherTool) {
+		if errors.Is(err, repodir.ErrOtherTool) {
 			return b.adviseUnrestorable(publisher.Refusedf("the last signed %v cannot be restored: %w; it lists %s", b.indexName, err, cmp.Or(summarizePackages(b.last.Packages), "no package")),
 				"restore the repository with that tool, for which reprosign fetch downloads rebuilt packages; or publish all your packages into an empty directory")
 		}
@@ -231,7 +231,7 @@ func (run *publishRun) restoreFiles(ctx context.Context) error {
 // the file by deadline.
 func (run *publishRun) restoreFile(ctx context.Context, e repoindex.Entry, candidates []string, deadline time.Time) error {
 	for _, candidate := range candidates {
-		same, err := signindex.FileMatches(candidate, bus.RepositoryFile{SHA256: repository.ServedSHA256(e), Size: e.Size})
+		same, err := signindex.FileMatches(candidate, bus.RepositoryFile{SHA256: repodir.ServedSHA256(e), Size: e.Size})
 		if err != nil {
 			return err
 		}

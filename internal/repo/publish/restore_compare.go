@@ -9,10 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // indexSummary is the part of an index that a restore takes over.
@@ -39,7 +38,7 @@ type restoreComparison struct {
 	added     []repoindex.Entry // the packages that the run adds; only name, version and architecture are set
 	removed   []string          // the files that the run removes
 	// withdrawn holds the withdrawals of the files in both indexes, by file digest.
-	withdrawn map[attest.Digest]repoevidence.Withdrawn
+	withdrawn map[attest.Digest]evidencelayout.Withdrawn
 }
 
 // fieldChange is a field whose value differs between the served index and the last signed index.
@@ -68,12 +67,12 @@ func (c *restoreComparison) fieldValue(fields deb822.Paragraph, name string) str
 		return fields.Get(name)
 	}
 	switch name {
-	case indexrecord.KeepField:
+	case indexformat.KeepField:
 		return "1"
-	case repository.SuiteField, repository.CodenameField:
+	case repodir.SuiteField, repodir.CodenameField:
 		return c.name
-	case repository.ComponentsField:
-		return repository.MainComponent
+	case repodir.ComponentsField:
+		return repodir.MainComponent
 	}
 	return ""
 }
@@ -114,9 +113,9 @@ func (c *restoreComparison) lostVersions() []repoindex.Entry {
 // isPushedOut reports whether next has at least as many higher versions of e as the next
 // index keeps per package.
 func (c *restoreComparison) isPushedOut(next []repoindex.Entry, e repoindex.Entry) bool {
-	keep := c.signed.fields.Get(indexrecord.KeepField)
-	if c.setFields.Has(indexrecord.KeepField) {
-		keep = c.setFields.Get(indexrecord.KeepField)
+	keep := c.signed.fields.Get(indexformat.KeepField)
+	if c.setFields.Has(indexformat.KeepField) {
+		keep = c.setFields.Get(indexformat.KeepField)
 	}
 	higher := map[string]bool{}
 	for _, other := range next {
@@ -124,7 +123,7 @@ func (c *restoreComparison) isPushedOut(next []repoindex.Entry, e repoindex.Entr
 			higher[other.Version] = true
 		}
 	}
-	return len(higher) >= indexrecord.VersionsKept(keep)
+	return len(higher) >= indexformat.VersionsKept(keep)
 }
 
 // isPassedOver reports whether a rollback has skipped e, for example version 2 in a
@@ -204,12 +203,12 @@ func byName(entries []repoindex.Entry) map[string][]repoindex.Entry {
 }
 
 // onlyIn returns the elements of entries that are not in others. It compares entries by
-// [indexrecord.FileOf], so two entries for the same file differ if, for example, their
+// [indexformat.ListedFileOf], so two entries for the same file differ if, for example, their
 // versions or dependencies differ.
 func onlyIn(entries, others []repoindex.Entry) []repoindex.Entry {
-	isInOthers := make(map[indexrecord.File]bool, len(others))
+	isInOthers := make(map[indexformat.ListedFile]bool, len(others))
 	for _, e := range others {
-		isInOthers[indexrecord.FileOf(e)] = true
+		isInOthers[indexformat.ListedFileOf(e)] = true
 	}
-	return slices.DeleteFunc(slices.Clone(entries), func(e repoindex.Entry) bool { return isInOthers[indexrecord.FileOf(e)] })
+	return slices.DeleteFunc(slices.Clone(entries), func(e repoindex.Entry) bool { return isInOthers[indexformat.ListedFileOf(e)] })
 }

@@ -8,9 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -32,18 +31,18 @@ func parseEntries(list string) (entries []repoindex.Entry) {
 }
 
 func (r restoreCase) comparison() *restoreComparison {
-	fields := deb822.Paragraph{{Name: indexrecord.KeepField, Value: r.keep}}
+	fields := deb822.Paragraph{{Name: indexformat.KeepField, Value: r.keep}}
 	c := &restoreComparison{
 		format:    testkit.Must(indexformat.Lookup(policy.IndexApt)),
 		served:    indexSummary{fields, parseEntries(r.served)},
 		signed:    indexSummary{fields, parseEntries(r.signed)},
 		added:     parseEntries(r.added),
 		removed:   strings.Fields(r.removed),
-		withdrawn: map[attest.Digest]repoevidence.Withdrawn{},
+		withdrawn: map[attest.Digest]evidencelayout.Withdrawn{},
 	}
 	for role, list := range map[attest.Role]string{attest.RoleAdmin: r.byAdmin, attest.RolePublisher: r.byPublisher} {
 		for _, e := range parseEntries(list) {
-			c.withdrawn[e.SHA256] = repoevidence.Withdrawn{Role: role}
+			c.withdrawn[e.SHA256] = evidencelayout.Withdrawn{Role: role}
 		}
 	}
 	return c
@@ -109,7 +108,7 @@ func TestARestoreAdoptsNoFieldThatTheRunSetsOrThatHasItsDefault(t *testing.T) {
 	c := &restoreComparison{
 		name: "stable",
 		signed: indexSummary{fields: deb822.Paragraph{
-			{Name: "Origin", Value: "x"}, {Name: "Label", Value: "x"}, {Name: "Suite", Value: "stable"}, {Name: indexrecord.KeepField, Value: "1"},
+			{Name: "Origin", Value: "x"}, {Name: "Label", Value: "x"}, {Name: "Suite", Value: "stable"}, {Name: indexformat.KeepField, Value: "1"},
 		}},
 		setFields: deb822.Paragraph{{Name: "Origin", Value: "ours"}},
 	}

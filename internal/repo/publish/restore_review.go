@@ -13,10 +13,10 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/publisher/remote"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/remote"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -151,9 +151,9 @@ func (r *restoreReview) readServed(ctx context.Context) (path string, pending at
 		pending = attest.SHA256(found.Note)
 	}
 	// Opening the repository repairs the lists of a copy whose upload was interrupted.
-	var repo *repository.Repository
+	var repo *repodir.Repository
 	err = run.awaitLock(ctx, found.Name, func() (err error) {
-		repo, err = repository.OpenToRestore(run.request.Dir, run.format.Name, found.Name)
+		repo, err = repodir.OpenToRestore(run.request.Dir, run.format.Name, found.Name)
 		return err
 	})
 	if err != nil {
@@ -178,14 +178,14 @@ func (r *restoreReview) fieldsOf(content []byte) deb822.Paragraph {
 	if !r.format.ManyVersions {
 		return nil // A database of pacman has no fields.
 	}
-	fields, _ := repository.ParseFields(content) // The file was parsed when its packages were read.
-	return repository.FieldsUnder(r.name, fields)
+	fields, _ := repodir.ParseFields(content) // The file was parsed when its packages were read.
+	return repodir.FieldsUnder(r.name, fields)
 }
 
 // inspectAdded reads the packages that the run adds into r.added.
 func (r *restoreReview) inspectAdded() error {
 	for _, path := range r.run.request.Add {
-		file, err := repository.InspectFor(r.format.Name, path)
+		file, err := repodir.InspectFor(r.format.Name, path)
 		if err != nil {
 			return fmt.Errorf("adding %s: %w", path, err)
 		}
@@ -245,7 +245,7 @@ func describeFields(changes []fieldChange, withServed bool) string {
 	texts := make([]string, len(changes))
 	for i, f := range changes {
 		texts[i] = f.name
-		if f.name == indexrecord.KeepField {
+		if f.name == indexformat.KeepField {
 			texts[i] = "the number of kept versions"
 		}
 		if withServed {

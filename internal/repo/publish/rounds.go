@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -115,7 +115,7 @@ func (run *publishRun) splitIntoRounds() ([][]string, error) {
 
 // newFile is a package that the signer has to read.
 type newFile struct {
-	repository.PackageFile
+	repodir.PackageFile
 
 	size int64
 }
@@ -125,6 +125,6 @@ func (run *publishRun) describeNew(path string) (newFile, error) {
 	if err != nil {
 		return newFile{}, err
 	}
-	file, err := repository.InspectFor(run.format.Name, path)
+	file, err := repodir.InspectFor(run.format.Name, path)
 	return newFile{file, info.Size()}, err
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/offer"
-	"github.com/reprosign/reprosign/internal/pure/rpmindex"
+	"github.com/reprosign/reprosign/internal/release/reason"
+	"github.com/reprosign/reprosign/internal/repo/evidencedir"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
+	"github.com/reprosign/reprosign/internal/repo/rpmindex"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
-	"github.com/reprosign/reprosign/internal/status/reason"
 )
 
 // maxAhead is how far the date of an index may lie in the future. apt tolerates up to ten
@@ -64,16 +64,16 @@ type publishRun struct {
 
 	isListed map[string]bool                    // the rpm packages of request.Add that the last signed index has already
 	verified map[attest.Digest]*evidence.Report // cache of [publishRun.verifyOnce], by release id
-	cache    repository.Cache
+	cache    repodir.Cache
 
 	// The remaining fields are set by [publishRun.withRepository] and the work that it
 	// calls.
 	evidenceWriter *evidencedir.Writer
-	repo           *repository.Repository
+	repo           *repodir.Repository
 	resumed        *signindex.Result // result of an interrupted run that this run has finished; usually nil
 	// inspected describes the files that the user wants to add, for warnings about them.
-	inspected []repository.PackageFile
-	changes   []offer.Update // what has changed for clients; nil until recordChanges has recorded an index
+	inspected []repodir.PackageFile
+	changes   []history.Update // what has changed for clients; nil until recordChanges has recorded an index
 }
 
 // startingPoint is the state from which each attempt of a run begins. A refusal discards
@@ -324,7 +324,7 @@ func (run *publishRun) signAndPublish(ctx context.Context, q *signindex.Request,
 
 // readWritten is like [signindex.Read], for an index that r has written. It uses r to locate the
 // packages, and reuses r's cached entries if there are any.
-func readWritten(r *repository.Repository, path string) (*signindex.Index, error) {
+func readWritten(r *repodir.Repository, path string) (*signindex.Index, error) {
 	x, err := signindex.Read(path)
 	if err != nil {
 		return nil, err
@@ -396,7 +396,7 @@ func refuseUnreadableIndex(err error) error {
 // index is the one that was written and stored with Keep, but is not published yet. If the
 // index is refused, finish discards it. After any other error the index stays pending, for
 // the next run to finish.
-func (run *publishRun) finish(ctx context.Context, q *signindex.Request, r *repository.Repository, decide func(*signindex.FilesDatabase) (*bus.IndexStatus, error)) (*signindex.Result, error) {
+func (run *publishRun) finish(ctx context.Context, q *signindex.Request, r *repodir.Repository, decide func(*signindex.FilesDatabase) (*bus.IndexStatus, error)) (*signindex.Result, error) {
 	var preparing sync.WaitGroup // These steps examine every package and list, so they run while the signer works.
 	preparing.Go(func() {
 		r.RepairModes(q.Progress.Warnf)

@@ -11,9 +11,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/publisher/remote"
+	"github.com/reprosign/reprosign/internal/repo/remote"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -145,7 +145,7 @@ func (s *Site) sendPackages(ctx context.Context) (int, error) {
 	s.client.Progress.Activityf("uploading the new packages to %s", s.Remote)
 	digests := make(map[string]attest.Digest, len(s.listed))
 	for file, e := range s.listed {
-		digests[file] = repository.ServedSHA256(e)
+		digests[file] = repodir.ServedSHA256(e)
 	}
 	return s.copy.UploadPackages(ctx, digests)
 }

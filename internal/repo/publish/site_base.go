@@ -9,9 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -42,13 +42,13 @@ func (b *base) beginFromServed() (supersedes bool, err error) {
 // restore the repository automatically, because the last signed index may come from a
 // stolen key.
 func (b *base) checkNothingIsLost() error {
-	signedFields, _ := repository.ParseFields(b.last.Content) // A database of pacman has no fields.
+	signedFields, _ := repodir.ParseFields(b.last.Content) // A database of pacman has no fields.
 	c := b.continuation
 	isCarried := filesOfEntries(c.carried)
 	// A package of the last signed index is lost unless it is carried over, is withdrawn,
 	// or is replaced by a file that the run adds.
 	lacking := slices.DeleteFunc(slices.Clone(b.last.Packages), func(e repoindex.Entry) bool { return isCarried[e.File] || c.isWithdrawn(e) })
-	dropped, err := repository.NotReplacedBy(b.format.Name, lacking, append(signedFields, b.request.fields...), b.request.Add)
+	dropped, err := repodir.NotReplacedBy(b.format.Name, lacking, append(signedFields, b.request.fields...), b.request.Add)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (b *base) checkNothingIsLost() error {
 	// does not count.
 	next := deb822.Paragraph(slices.Concat(b.request.fields, b.defaultFields()))
 	for _, f := range signedFields {
-		if f.Name != indexrecord.KeepField && next.Get(f.Name) != f.Value {
+		if f.Name != indexformat.KeepField && next.Get(f.Name) != f.Value {
 			lost = append(lost, "the field "+f.Name)
 		}
 	}
@@ -122,7 +122,7 @@ func (run *publishRun) rollsBack(e repoindex.Entry) bool {
 func (run *publishRun) renewsSignature(e repoindex.Entry) bool {
 	current := signindex.ArtifactCertificates(&run.Policy.Policy)
 	hasCurrentKey := func(e repoindex.Entry) bool {
-		repoPath, err := rpmname.ParsePath(e.File)
+		repoPath, err := pkgname.ParseRPMPath(e.File)
 		return err == nil && slices.Contains(current, repoPath.Certificate)
 	}
 	isOutdated := func(served repoindex.Entry) bool { return served.SHA256 == e.SHA256 && !hasCurrentKey(served) }

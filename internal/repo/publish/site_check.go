@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
+	"github.com/reprosign/reprosign/internal/repo/evidencedir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 

@@ -13,11 +13,11 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -41,7 +41,7 @@ type continuation struct {
 	carried  []repoindex.Entry // unlisted files on the remote that the next index takes over
 	ignored  []repoindex.Entry // files that only unserved lists, and that are not carried over
 
-	withdrawn map[attest.Digest]repoevidence.Withdrawn
+	withdrawn map[attest.Digest]evidencelayout.Withdrawn
 }
 
 // findContinuations sets the continuation of each run.
@@ -118,7 +118,7 @@ func (run *publishRun) readServed(ctx context.Context) (index string, err error)
 	if !c.isServed {
 		return "", nil
 	}
-	c.keep = r.Field(indexrecord.KeepField)
+	c.keep = r.Field(indexformat.KeepField)
 	c.served, err = r.Packages()
 	return r.Base(), err
 }
@@ -161,7 +161,7 @@ func (run *publishRun) findCarried(ctx context.Context) error {
 		remoteEntry, isOnRemote := onRemote[e.File]
 		switch {
 		case isServed[e.File]: // A served file is neither carried nor ignored.
-		case isOnRemote && repository.ServedSHA256(remoteEntry) == repository.ServedSHA256(e):
+		case isOnRemote && repodir.ServedSHA256(remoteEntry) == repodir.ServedSHA256(e):
 			c.carried = append(c.carried, remoteEntry)
 		default:
 			c.ignored = append(c.ignored, e)
@@ -222,7 +222,7 @@ func (run *publishRun) findFilesBuiltWith(ctx context.Context, entries []repoind
 				continue
 			}
 			for _, a := range reply.Release.Artifacts {
-				built[outputname.Short(a.Name)] = a.SHA256
+				built[artifactname.Short(a.Name)] = a.SHA256
 			}
 		}
 	}

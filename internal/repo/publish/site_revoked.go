@@ -10,8 +10,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -29,7 +29,7 @@ func (run *publishRun) checkNotRevoked(ctx context.Context, x *signindex.Index) 
 	err := x.Packages(func(e repoindex.Entry) (err error) {
 		// The path of an rpm has the fingerprint of the certificate that signed it, or none
 		// if reprosign has not signed it.
-		repoPath, _ := rpmname.ParsePath(e.File) // The index parser has rejected malformed paths.
+		repoPath, _ := pkgname.ParseRPMPath(e.File) // The index parser has rejected malformed paths.
 		if _, isKnown := isRevoked[repoPath.Certificate]; !isKnown && repoPath.Certificate != "" {
 			isRevoked[repoPath.Certificate], err = run.isRevoked(ctx, repoPath.Certificate, e.SHA256)
 		}

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/deb822"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -71,7 +71,7 @@ func (s *Site) findSibling(t signindex.Target, isRestore bool) (signindex.Target
 	candidates := signindex.TargetsOf(&s.client.Policy.Policy, "").RequestableBy(s.client.Name).Filter(t.CanShareDirectoryWith)
 	candidates = candidates.Filter(func(other signindex.Target) bool {
 		// If the remote has an index of that format, it must be this very index.
-		if repository.Find(s.Dir, other.Index.Format) != nil {
+		if repodir.Find(s.Dir, other.Index.Format) != nil {
 			return other.IsIn(s.Dir)
 		}
 		return isRestore || len(poolFilesIn(other, s.Dir)) > 0
@@ -93,7 +93,7 @@ func (run *publishRun) hasNothingToPublish() bool {
 // user has passed --keep. If one of runs continues a served index, it copies the number
 // from that index, so that all clients are offered the same versions.
 func chooseKeep(runs []*publishRun) {
-	keep := deb822.Field{Name: indexrecord.KeepField, Value: keepOnRemote}
+	keep := deb822.Field{Name: indexformat.KeepField, Value: keepOnRemote}
 	for _, run := range runs {
 		if run.continuation.isServed {
 			keep.Value = run.continuation.keep

@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 )
 
 // findWithdrawn records the withdrawn files in the [continuation] of each run, which is
@@ -20,7 +20,7 @@ import (
 func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
 	// First look up the withdrawals for each index, and collect those of all indexes by
 	// package name.
-	byPackage := map[string]map[attest.Digest]repoevidence.Withdrawn{}
+	byPackage := map[string]map[attest.Digest]evidencelayout.Withdrawn{}
 	for _, run := range runs {
 		c := run.continuation
 		known := slices.Concat(c.served, c.carried)
@@ -36,7 +36,7 @@ func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
 				continue
 			}
 			if byPackage[e.Name] == nil {
-				byPackage[e.Name] = map[attest.Digest]repoevidence.Withdrawn{}
+				byPackage[e.Name] = map[attest.Digest]evidencelayout.Withdrawn{}
 			}
 			byPackage[e.Name][e.SHA256] = c.withdrawn[e.SHA256]
 		}
@@ -62,7 +62,7 @@ func findWithdrawn(ctx context.Context, runs []*publishRun) (err error) {
 //
 // A rollback withdraws the release first, and then its files one by one. If it crashes in
 // between, the next job could otherwise remove the release's rpm but keep its deb.
-func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, sameName map[attest.Digest]repoevidence.Withdrawn) error {
+func (run *publishRun) extendWithdrawal(ctx context.Context, e repoindex.Entry, sameName map[attest.Digest]evidencelayout.Withdrawn) error {
 	c := run.continuation
 	if len(sameName) == 0 || c.isWithdrawn(e) {
 		return nil

@@ -11,9 +11,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -25,8 +25,8 @@ func (b *base) checkKeepsAll(ctx context.Context, last *bus.IndexStatus) error {
 	if err := b.downloadLast(ctx, last); err != nil {
 		return err
 	}
-	inherited, _ := repository.ParseFields(b.last.Content) // A database of pacman has no fields.
-	dropped, err := repository.NotReplacedBy(b.target.Index.Format, b.last.Packages, append(inherited, b.request.fields...), b.request.Add)
+	inherited, _ := repodir.ParseFields(b.last.Content) // A database of pacman has no fields.
+	dropped, err := repodir.NotReplacedBy(b.target.Index.Format, b.last.Packages, append(inherited, b.request.fields...), b.request.Add)
 	if err != nil || len(dropped) == 0 {
 		return err
 	}
@@ -85,7 +85,7 @@ func summarizePackages(packages []repoindex.Entry) string {
 
 // findWithdrawals returns the verified withdrawals that bar any of packages from the index
 // n, keyed by the SHA-256 of the file.
-func (run *publishRun) findWithdrawals(ctx context.Context, n signindex.Name, packages []repoindex.Entry) (map[attest.Digest]repoevidence.Withdrawn, error) {
+func (run *publishRun) findWithdrawals(ctx context.Context, n signindex.Name, packages []repoindex.Entry) (map[attest.Digest]evidencelayout.Withdrawn, error) {
 	files := make([]attest.Digest, len(packages))
 	for i, e := range packages {
 		files[i] = e.SHA256

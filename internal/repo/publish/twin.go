@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // An apt index that this program writes has the component main. If the publisher chooses
@@ -22,7 +22,7 @@ func twinIn(format policy.IndexFormat, indexPath string) string {
 		return ""
 	}
 	content, _ := os.ReadFile(indexPath) // The code that reads the entries reports this error.
-	return repository.TwinOfMain(content)
+	return repodir.TwinOfMain(content)
 }
 
 // withTwinAsMain returns entries without the duplicates in the component twin, so that a
@@ -32,7 +32,7 @@ func withTwinAsMain(entries []repoindex.Entry, twin string) []repoindex.Entry {
 	if twin == "" {
 		return entries
 	}
-	hasMain := slices.ContainsFunc(entries, func(e repoindex.Entry) bool { return strings.HasPrefix(e.List, repository.MainComponent+"/") })
+	hasMain := slices.ContainsFunc(entries, func(e repoindex.Entry) bool { return strings.HasPrefix(e.List, repodir.MainComponent+"/") })
 	var kept []repoindex.Entry
 	for _, e := range entries {
 		list, isInTwin := strings.CutPrefix(e.List, twin+"/")
@@ -40,7 +40,7 @@ func withTwinAsMain(entries []repoindex.Entry, twin string) []repoindex.Entry {
 			continue
 		}
 		if isInTwin {
-			e.List = path.Join(repository.MainComponent, list)
+			e.List = path.Join(repodir.MainComponent, list)
 		}
 		kept = append(kept, e)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -73,7 +73,7 @@ func (run *publishRun) warnOfMissingFiles() {
 
 // changeListing adds and removes the packages that the publication names, in that order,
 // and then drops old versions. A rollback exchanges exactly the files that it names. If
-// several files clash with the repository ([repository.ErrClash]), the error names them
+// several files clash with the repository ([repodir.ErrClash]), the error names them
 // all.
 func (run *publishRun) changeListing() error {
 	if run.request.IsRollback {
@@ -89,7 +89,7 @@ func (run *publishRun) changeListing() error {
 			continue
 		}
 		err := run.repo.Add(file)
-		if errors.Is(err, repository.ErrClash) {
+		if errors.Is(err, repodir.ErrClash) {
 			clashes = append(clashes, err)
 		} else if err != nil {
 			return errors.Join(append(clashes, err)...)
@@ -161,7 +161,7 @@ func (run *publishRun) dropOldVersions(tooOld []string) error {
 	}
 	// run.inspected feeds the warning that clients stay on a higher version. These files
 	// need no second warning.
-	run.inspected = slices.DeleteFunc(run.inspected, func(f repository.PackageFile) bool { return slices.Contains(notListed, filepath.Base(f.Path)) })
+	run.inspected = slices.DeleteFunc(run.inspected, func(f repodir.PackageFile) bool { return slices.Contains(notListed, filepath.Base(f.Path)) })
 	err := failure.Usagef("the index keeps the newest %s of each package, so it does not list %s", words.Count(run.repo.VersionsKept(), "version"), signindex.AbbreviateList(notListed))
 	if len(notListed) < len(run.request.Add) || run.request.isLaterRound || run.request.site.isRemote() {
 		run.Progress.Warnf("%v", err)

@@ -9,54 +9,54 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/publish"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
-// explainRefusal turns a refusal of [offer.Choose], which plans a rollback, into an error
+// explainRefusal turns a refusal of [history.Choose], which plans a rollback, into an error
 // with advice for the user. In the messages, the record is the server's history of the
 // files that the index has listed.
-func (x *indexRollback) explainRefusal(refusal *offer.Refusal) error {
+func (x *indexRollback) explainRefusal(refusal *history.Refusal) error {
 	index := x.index.Name()
 	other := words.Plain(refusal.Other.Version)
 	switch {
-	case errors.Is(refusal, offer.ErrUnknownPackage):
+	case errors.Is(refusal, history.ErrUnknownPackage):
 		return failure.Advise(failure.Usagef("%v does not list a package %s, and the server has no record that it ever did", index, refusal.Name),
 			"check the name; to bring back a package that the record lacks, pass its file")
-	case errors.Is(refusal, offer.ErrUnknownVersion):
+	case errors.Is(refusal, history.ErrUnknownVersion):
 		return failure.Advise(failure.Usagef("%v last listed %s %s, and there is no version %s in its record", index, refusal.Name, other, refusal.Version),
 			"name the bad version as the index spells it; if it left before the record begins, pass only the files that are to return")
-	case errors.Is(refusal, offer.ErrUnrecorded):
+	case errors.Is(refusal, history.ErrUnrecorded):
 		return failure.Advise(failure.Usagef("%s %s was published before the server kept a record of the index, so it may be the result of a rollback; nothing was changed", refusal.Name, other),
 			"if %s is the bad version, run `%s`", other, x.command(x.argumentsWith(refusal.Name, refusal.Name+"="+other)...))
-	case errors.Is(refusal, offer.ErrNotServed):
+	case errors.Is(refusal, history.ErrNotServed):
 		err := failure.Usagef("%s offers %s %s, but %s was signed after it, by a job that died or by a thief; nothing was changed",
 			x.repositoryName(), refusal.Name, words.Plain(refusal.Rival.SourceVersion), words.Plain(refusal.Other.SourceVersion))
 		return x.adviseNamingVersion(err, refusal.Name, refusal.Rival, refusal.Other)
-	case errors.Is(refusal, offer.ErrMayBeFix):
+	case errors.Is(refusal, history.ErrMayBeFix):
 		err := failure.Usagef("%s %s has taken the place of the withdrawn version %s, so it may be the fix; nothing was changed",
 			refusal.Name, words.Plain(refusal.Other.SourceVersion), words.Plain(refusal.Rival.SourceVersion))
 		return x.adviseNamingVersion(err, refusal.Name, refusal.Rival, refusal.Other)
-	case errors.Is(refusal, offer.ErrTwoReleases):
+	case errors.Is(refusal, history.ErrTwoReleases):
 		err := failure.Usagef("the last release of %s is %s in %v, but %s in the other index; nothing was changed",
 			refusal.Name, words.Plain(refusal.Other.SourceVersion), index, words.Plain(refusal.Rival.SourceVersion))
 		return x.adviseNamingVersion(err, refusal.Name, refusal.Other, refusal.Rival)
-	case errors.Is(refusal, offer.ErrNoEarlier):
+	case errors.Is(refusal, history.ErrNoEarlier):
 		return x.errNoEarlierVersion(refusal.Other)
-	case errors.Is(refusal, offer.ErrWithdrawn):
+	case errors.Is(refusal, history.ErrWithdrawn):
 		return failure.Advise(failure.Newf(failure.Refused, "%s %s is withdrawn or named as bad, so no index may list it; nothing was changed", refusal.Name, refusal.File.Version),
 			"name the package instead of the file, to go back to the last version that is not withdrawn: `%s`", x.command(refusal.Name))
-	case errors.Is(refusal, offer.ErrOtherContent):
+	case errors.Is(refusal, history.ErrOtherContent):
 		return failure.Advise(failure.Usagef("the index lists %s with other content; nothing was changed", refusal.File.FileName),
 			"pass the file from the repository instead")
-	case errors.Is(refusal, offer.ErrNotOlder):
+	case errors.Is(refusal, history.ErrNotOlder):
 		return failure.Advise(failure.Usagef("%s is newer than %s %s, which the index offered last", refusal.File.FileName, refusal.Name, other),
 			"a newer version needs no rollback; pass it to reprosign publish")
-	case errors.Is(refusal, offer.ErrOvertaken):
+	case errors.Is(refusal, history.ErrOvertaken):
 		return failure.Advise(failure.Usagef("%v now lists %s %s, which is newer than the bad version; nothing was changed", index, refusal.Name, other),
 			"to withdraw %s too, run `%s`", other, x.command(append([]string{argumentFor(refusal.Other)}, x.given...)...))
-	case errors.Is(refusal, offer.ErrTwoVersions):
+	case errors.Is(refusal, history.ErrTwoVersions):
 		return failure.Usagef("%s and %s are for the same machines; name only the files that clients are to get", refusal.File.FileName, refusal.Other.FileName)
 	}
 	return refusal
@@ -66,7 +66,7 @@ func (x *indexRollback) explainRefusal(refusal *offer.Refusal) error {
 // that the user may mean by name. Advice is printed in the reverse order of adding it, so
 // the functions in this file add the last step first. The choices are printed in the given
 // order.
-func (r *rollback) adviseNamingVersion(err error, name string, choices ...offer.File) error {
+func (r *rollback) adviseNamingVersion(err error, name string, choices ...history.File) error {
 	for _, f := range slices.Backward(choices) {
 		version := words.Plain(f.SourceVersion)
 		err = failure.Advise(err, "if %s is the bad version, run `%s`", version, r.command(r.argumentsWith(name, name+"="+version)...))
@@ -94,7 +94,7 @@ func (r *rollback) errNoAdminKey() error {
 
 // errNoEarlierVersion returns the error for a bad release without an earlier version, with
 // advice on removing the release instead. It also prints why versions were skipped.
-func (x *indexRollback) errNoEarlierVersion(bad offer.File) error {
+func (x *indexRollback) errNoEarlierVersion(bad history.File) error {
 	for _, reason := range x.plan.Reasons {
 		x.Note("%s", words.Plain(reason.String()))
 	}
@@ -102,11 +102,11 @@ func (x *indexRollback) errNoEarlierVersion(bad offer.File) error {
 		words.Plain(bad.Source), x.index.Name())
 	err = failure.Advise(err, "if you have the file of an earlier version, pass that file in place of the name; otherwise publish a fixed, higher version")
 	// Collect the files of the bad source that would leave any of the indexes.
-	var listed, notWithdrawn []offer.File
+	var listed, notWithdrawn []history.File
 	for _, other := range x.indexes {
 		for _, f := range other.ofSource(x.facts.ReleaseOf(bad).Source, other.plan.Leaving) {
 			listed = append(listed, f)
-			if other.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn {
+			if other.facts.Withdrawn[f.SHA256] == history.NotWithdrawn {
 				notWithdrawn = append(notWithdrawn, f)
 			}
 		}
@@ -121,14 +121,14 @@ func (x *indexRollback) errNoEarlierVersion(bad offer.File) error {
 	return err
 }
 
-func (x *indexRollback) errNotRebuilt(files []offer.File) error {
+func (x *indexRollback) errNotRebuilt(files []history.File) error {
 	err := failure.Newf(failure.Refused, "nobody has rebuilt %s, and the index has the rule %s; nothing was changed", listFiles(files), x.index.Index.Rule)
 	err = failure.Advise(err, "then run `%s`", x.command(x.arguments()...))
 	return failure.Advise(err, "to offer such files all the same, the admins exempt them with `%s`", x.exemptCommand(files))
 }
 
 // errStopped returns the error for files whose signing depended on a stolen key.
-func (x *indexRollback) errStopped(files []offer.File) error {
+func (x *indexRollback) errStopped(files []history.File) error {
 	err := failure.Newf(failure.Refused, "the signing of %s depended on a key that is declared stolen; nothing was changed", listFiles(files))
 	err = failure.Advise(err, "then run `%s`", x.command(x.arguments()...))
 	return failure.Advise(err, "first submit each good version that the index is to list, with reprosign submit --again (docs/operate/stolen-key.md)")
@@ -140,7 +140,7 @@ func (x *indexRollback) errStopped(files []offer.File) error {
 // first.
 func (r *rollback) errMissingSignatures(pending []savedApproval) error {
 	err := failure.Newf(failure.Timeout, "the rollback is not finished: it needs %s", pending[0].Tally)
-	var removable []offer.File
+	var removable []history.File
 	for _, x := range r.indexes {
 		removable = append(removable, x.findRemovable()...)
 	}
@@ -163,11 +163,11 @@ func (r *rollback) errMissingSignatures(pending []savedApproval) error {
 // permitted the older versions. It returns none if removing them would make machines fall
 // back to a listed file of another architecture, which the signer may refuse without that
 // permission.
-func (x *indexRollback) findRemovable() []offer.File {
-	withdrawn := slices.DeleteFunc(slices.Clone(x.plan.Leaving), func(f offer.File) bool {
+func (x *indexRollback) findRemovable() []history.File {
+	withdrawn := slices.DeleteFunc(slices.Clone(x.plan.Leaving), func(f history.File) bool {
 		// Drop a good file. What remains is withdrawn by this rollback, or was withdrawn
 		// earlier.
-		return !slices.Contains(x.plan.Bad, f) && x.facts.Withdrawn[f.SHA256] == offer.NotWithdrawn
+		return !slices.Contains(x.plan.Bad, f) && x.facts.Withdrawn[f.SHA256] == history.NotWithdrawn
 	})
 	// With the index setting keep_exempted, a version that an admin has withdrawn does not
 	// block the lower versions that are still listed.
@@ -175,10 +175,10 @@ func (x *indexRollback) findRemovable() []offer.File {
 		return withdrawn
 	}
 	for _, s := range x.facts.Spans {
-		fallsBackToSpan := func(f offer.File) bool {
+		fallsBackToSpan := func(f history.File) bool {
 			return f.Name == s.Name && f.Architecture != s.Architecture && x.format.ShareClients(f.Architecture, s.Architecture)
 		}
-		if s.IsListed() && !slices.Contains(withdrawn, s.File) && slices.ContainsFunc(withdrawn, fallsBackToSpan) {
+		if s.IsListed() && !slices.Contains(withdrawn, s.ListedFile) && slices.ContainsFunc(withdrawn, fallsBackToSpan) {
 			return nil
 		}
 	}
@@ -213,10 +213,10 @@ func (r *rollback) adviseOnOutdated(ctx context.Context, refusal error) error {
 // lists only lower versions. VERSION is the highest of these.
 func (x *indexRollback) findOlderOffers(ctx context.Context) []string {
 	served, _, _ := x.site.Listing(ctx, x.index) // Without the entries, the advice is merely shorter.
-	byVersion := func(a, b offer.File) int { return x.format.CompareVersions(a.Version, b.Version) }
+	byVersion := func(a, b history.File) int { return x.format.CompareVersions(a.Version, b.Version) }
 	var arguments []string
 	for _, bad := range x.plan.Releases {
-		versions := slices.DeleteFunc(x.facts.knownFilesOf(served), func(f offer.File) bool { return f.Name != bad.Name })
+		versions := slices.DeleteFunc(x.facts.knownFilesOf(served), func(f history.File) bool { return f.Name != bad.Name })
 		if len(versions) == 0 {
 			continue
 		}

@@ -7,18 +7,17 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
 // choose decides what the rollback does to each index. It collects the facts (the files
-// that each index has listed, their releases and their withdrawals), and has [offer.Choose]
+// that each index has listed, their releases and their withdrawals), and has [history.Choose]
 // compute the plans from them. It changes nothing on the server or in the repository.
 func (r *rollback) choose(ctx context.Context) error {
 	if err := r.openIndexes(ctx); err != nil {
@@ -33,7 +32,7 @@ func (r *rollback) choose(ctx context.Context) error {
 		return err
 	}
 
-	// The next three steps use trial runs of offer.Choose to find out what is still missing:
+	// The next three steps use trial runs of history.Choose to find out what is still missing:
 	//   - Releases that the server's history lacks are moved out of r.requests.
 	//   - Files that left an index before the server began to record its history are added to
 	//     the facts.
@@ -51,7 +50,7 @@ func (r *rollback) choose(ctx context.Context) error {
 
 	// This is the final choice.
 	err := r.updatePlans()
-	if refusal, isRefusal := errors.AsType[*offer.Refusal](err); isRefusal {
+	if refusal, isRefusal := errors.AsType[*history.Refusal](err); isRefusal {
 		return r.participants()[refusal.Index].explainRefusal(refusal)
 	}
 	r.dropUnconcerned()
@@ -59,12 +58,12 @@ func (r *rollback) choose(ctx context.Context) error {
 }
 
 // participants returns the indexes that take part in the choice, in the order that
-// [offer.Request].Index refers to. They include the bystanders: indexes that are not rolled
+// [history.Request].Index refers to. They include the bystanders: indexes that are not rolled
 // back, but for which the user has passed a package file.
 func (r *rollback) participants() []*indexRollback { return slices.Concat(r.indexes, r.bystanders) }
 
-func (r *rollback) histories() []*offer.History {
-	var histories []*offer.History
+func (r *rollback) histories() []*history.History {
+	var histories []*history.History
 	for _, x := range r.participants() {
 		histories = append(histories, &x.facts.History)
 	}
@@ -74,9 +73,9 @@ func (r *rollback) histories() []*offer.History {
 // updatePlans recomputes the plans from the facts that are known so far. After a refusal,
 // the plans may be empty.
 func (r *rollback) updatePlans() error {
-	plans, err := offer.Choose(r.histories(), r.requests...)
+	plans, err := history.Choose(r.histories(), r.requests...)
 	for i, x := range r.participants() {
-		x.plan = &offer.Plan{}
+		x.plan = &history.Plan{}
 		if plans != nil {
 			x.plan = plans[i]
 		}
@@ -140,7 +139,7 @@ func (r *rollback) openIndex(ctx context.Context, t signindex.Target) (*indexRol
 	if err != nil {
 		return nil, err
 	}
-	x := &indexRollback{rollback: r, index: t, format: format, copies: map[attest.Digest]repository.Package{}}
+	x := &indexRollback{rollback: r, index: t, format: format, copies: map[attest.Digest]repodir.Package{}}
 	last, err := x.readLastSigned(ctx)
 	if err != nil {
 		return nil, err
@@ -163,14 +162,14 @@ func (x *indexRollback) readLastSigned(ctx context.Context) (*signindex.Signed, 
 // addRequest parses argument, which is NAME, NAME=VERSION or the path of a package file,
 // and adds it to r.requests.
 func (r *rollback) addRequest(ctx context.Context, argument string) error {
-	if format := admin.FormatOfPackage(argument); format != nil {
+	if format := statement.FormatOfPackage(argument); format != nil {
 		return r.addFile(ctx, argument, format)
 	}
 	name, version, _ := strings.Cut(argument, "=")
 	if attest.CheckPackageName(name) != nil {
 		return r.errNoPackage(argument)
 	}
-	r.requests = append(r.requests, offer.Request{Name: name, Version: version})
+	r.requests = append(r.requests, history.Request{Name: name, Version: version})
 	return nil
 }
 
@@ -191,7 +190,7 @@ func (r *rollback) addFile(ctx context.Context, path string, format *indexformat
 	}
 	x.copies[p.SHA256] = p
 	r.given = append(r.given, path)
-	r.requests = append(r.requests, offer.Request{Name: p.Name, File: new(indexrecord.FileOf(p.Entry)), Index: position})
+	r.requests = append(r.requests, history.Request{Name: p.Name, File: new(indexformat.ListedFileOf(p.Entry)), Index: position})
 	return nil
 }
 
@@ -260,8 +259,8 @@ func (r *rollback) readFacts(ctx context.Context) error {
 }
 
 // filesFor returns the files that the user has passed for the participant at position.
-func (r *rollback) filesFor(position int) []offer.File {
-	var files []offer.File
+func (r *rollback) filesFor(position int) []history.File {
+	var files []history.File
 	for _, q := range r.requests {
 		if q.File != nil && q.Index == position {
 			files = append(files, *q.File)

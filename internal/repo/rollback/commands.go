@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -21,14 +21,14 @@ const unknownDir = "REPOSITORY"
 const remoteAdvice = "for a bucket or a branch, pass --remote REMOTE in place of --dir"
 
 // argumentFor returns the argument SOURCE=VERSION that names the release of f as bad.
-func argumentFor(f offer.File) string { return words.Plain(f.Source + "=" + f.SourceVersion) }
+func argumentFor(f history.File) string { return words.Plain(f.Source + "=" + f.SourceVersion) }
 
 // arguments returns the arguments for a command that continues this rollback. They name the
 // bad versions explicitly, so that the command cannot start a further rollback. If the plan
 // has no bad release, it returns the user's original arguments.
 func (r *rollback) arguments() []string {
 	var arguments []string
-	var releases []offer.Release
+	var releases []history.Release
 	for _, x := range r.participants() {
 		for _, f := range x.plan.Releases {
 			if release := x.facts.ReleaseOf(f); !slices.Contains(releases, release) {
@@ -108,7 +108,7 @@ func (r *rollback) publishCommand(arguments ...string) string {
 	return r.Invocation.Here(slices.Concat([]string{"publish"}, place, r.Index.Flags(), arguments)...)
 }
 
-func removeFlags(files []offer.File) []string {
+func removeFlags(files []history.File) []string {
 	var flags []string
 	for _, f := range files {
 		flags = append(flags, "--remove", words.Plain(f.FileName))
@@ -117,7 +117,7 @@ func removeFlags(files []offer.File) []string {
 }
 
 // exemptCommand returns the command with which the admins exempt files.
-func (x *indexRollback) exemptCommand(files []offer.File) string {
+func (x *indexRollback) exemptCommand(files []history.File) string {
 	arguments := []string{"index", "exempt"}
 	for _, f := range files {
 		arguments = append(arguments, f.SHA256.String())

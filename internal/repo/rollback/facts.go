@@ -9,15 +9,15 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -27,19 +27,19 @@ const maxConcurrentQueries = 4
 
 // rollbackFacts holds the coordinator's information about the sources that a rollback
 // concerns, for one index. Its core is the record, the coordinator's history of the index.
-// The record consists of spans ([offer.Span]), each a period during which the index listed
+// The record consists of spans ([history.Span]), each a period during which the index listed
 // a file.
 //
 // Most of this is unverified, so it only suggests a plan, which the admins review before
 // they sign.
 type rollbackFacts struct {
-	offer.History
+	history.History
 
 	conn   *bus.Conn
 	index  bus.IndexName
-	suites []string     // the suites whose decisions count for the index
-	listed []offer.Span // the entries of the last signed index, which is verified
-	twin   string       // an apt component that lists the same packages as main, or ""
+	suites []string       // the suites whose decisions count for the index
+	listed []history.Span // the entries of the last signed index, which is verified
+	twin   string         // an apt component that lists the same packages as main, or ""
 
 	isSigned bool                            // the index has been signed at least once
 	sources  []string                        // the names for which the history is complete
@@ -49,11 +49,11 @@ type rollbackFacts struct {
 // newRollbackFacts returns facts that have yet to be read. last is nil if the index was never signed.
 func newRollbackFacts(conn *bus.Conn, t signindex.Target, format *indexformat.Format, last *signindex.Signed) *rollbackFacts {
 	f := &rollbackFacts{
-		History: offer.History{
+		History: history.History{
 			Format:    format,
-			Releases:  map[attest.Digest]offer.Release{},
-			Withdrawn: map[attest.Digest]offer.Withdrawal{},
-			Decided:   map[offer.Release]int64{},
+			Releases:  map[attest.Digest]history.Release{},
+			Withdrawn: map[attest.Digest]history.Withdrawal{},
+			Decided:   map[history.Release]int64{},
 		},
 		conn:     conn,
 		index:    bus.IndexName(t.Name()),
@@ -62,7 +62,7 @@ func newRollbackFacts(conn *bus.Conn, t signindex.Target, format *indexformat.Fo
 	}
 	if last != nil {
 		f.isSigned = true
-		f.listed = offer.SpansOf(last.Packages)
+		f.listed = history.SpansOf(last.Packages)
 		f.twin = last.TwinOfMain()
 	}
 	return f
@@ -71,7 +71,7 @@ func newRollbackFacts(conn *bus.Conn, t signindex.Target, format *indexformat.Fo
 // read collects the history of the sources in names, of the files that the user has given,
 // and of all packages that were built with them. A package leads to its source, and a
 // source to further packages, so read repeats until it finds no new name.
-func (f *rollbackFacts) read(ctx context.Context, names []string, given []offer.File) error {
+func (f *rollbackFacts) read(ctx context.Context, names []string, given []history.File) error {
 	sources := appendNew(f.sources, names...)
 	var packages []string
 	for previousCount := 0; previousCount < len(sources)+len(packages); {
@@ -84,7 +84,7 @@ func (f *rollbackFacts) read(ctx context.Context, names []string, given []offer.
 		}
 		files := slices.Clone(given)
 		for _, s := range f.Spans {
-			files = append(files, s.File)
+			files = append(files, s.ListedFile)
 		}
 		if err := f.readFiles(ctx, digestsOf(files)); err != nil {
 			return err
@@ -116,9 +116,9 @@ func (f *rollbackFacts) readSpans(ctx context.Context, names []string) (err erro
 // last signed index, with the same name and version. This keeps a coordinator from tricking
 // the admins into withdrawing a listed file under a false name.
 func (f *rollbackFacts) checkListedSpans() error {
-	signed := map[attest.Digest]offer.File{}
+	signed := map[attest.Digest]history.File{}
 	for _, s := range f.listed {
-		signed[s.SHA256] = s.File
+		signed[s.SHA256] = s.ListedFile
 	}
 	for _, s := range f.Spans {
 		file := signed[s.SHA256]
@@ -139,7 +139,7 @@ func (f *rollbackFacts) readReleases(ctx context.Context, sources []string) erro
 		if err != nil {
 			return err
 		}
-		releases, err := queryEach(ctx, f.conn, ids, admin.StatusOf)
+		releases, err := queryEach(ctx, f.conn, ids, statement.StatusOf)
 		if err != nil {
 			return err
 		}
@@ -154,7 +154,7 @@ func (f *rollbackFacts) readReleases(ctx context.Context, sources []string) erro
 // recordDecision updates f.Decided, which has the lowest log index among all attempts at a
 // release.
 func (f *rollbackFacts) recordDecision(status *bus.ReleaseStatus) {
-	release := offer.Release{Source: status.Source, Version: status.Version}
+	release := history.Release{Source: status.Source, Version: status.Version}
 	first, isKnown := f.Decided[release]
 	if status.LogIndex != nil && (!isKnown || *status.LogIndex < first) {
 		f.Decided[release] = *status.LogIndex
@@ -192,16 +192,16 @@ func (f *rollbackFacts) allReleases() []*bus.ReleaseStatus {
 
 // attemptsAt returns the status of each known build request and retry that has the source
 // and version of one of releases, for all architectures.
-func (f *rollbackFacts) attemptsAt(releases ...offer.Release) []*bus.ReleaseStatus {
+func (f *rollbackFacts) attemptsAt(releases ...history.Release) []*bus.ReleaseStatus {
 	return slices.DeleteFunc(f.allReleases(), func(r *bus.ReleaseStatus) bool {
-		return !slices.Contains(releases, offer.Release{Source: r.Source, Version: r.Version})
+		return !slices.Contains(releases, history.Release{Source: r.Source, Version: r.Version})
 	})
 }
 
 // packagesOf returns the files of a release that the index can list.
 func (f *rollbackFacts) packagesOf(release *bus.ReleaseStatus) []bus.ArtifactStatus {
 	return slices.DeleteFunc(slices.Clone(release.Artifacts), func(a bus.ArtifactStatus) bool {
-		return repository.EndingOf(f.Format, a.Name) == ""
+		return repodir.EndingOf(f.Format, a.Name) == ""
 	})
 }
 
@@ -221,7 +221,7 @@ func (f *rollbackFacts) readFiles(ctx context.Context, files []attest.Digest) er
 	for i, state := range states {
 		f.Withdrawn[unknown[i]] = state.withdrawal
 		if first := slices.IndexFunc(state.holders, isInCountedSuite); first >= 0 {
-			f.Releases[unknown[i]] = offer.Release{Source: state.holders[first].Source, Version: state.holders[first].Version}
+			f.Releases[unknown[i]] = history.Release{Source: state.holders[first].Source, Version: state.holders[first].Version}
 		}
 	}
 	return nil
@@ -230,7 +230,7 @@ func (f *rollbackFacts) readFiles(ctx context.Context, files []attest.Digest) er
 // fileState holds the releases that contain a file, and the file's withdrawal state.
 type fileState struct {
 	holders    []bus.Holder
-	withdrawal offer.Withdrawal
+	withdrawal history.Withdrawal
 }
 
 func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fileState, error) {
@@ -238,7 +238,7 @@ func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fil
 	if err != nil {
 		return fileState{}, err
 	}
-	lost, err := admin.FetchLost(ctx, conn, file)
+	lost, err := statement.FetchLost(ctx, conn, file)
 	if err != nil {
 		return fileState{}, err
 	}
@@ -249,10 +249,10 @@ func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fil
 	state := fileState{holders: found.Holders}
 	switch {
 	case slices.ContainsFunc(found.Withdrawals, isByAdmin):
-		state.withdrawal = offer.WithdrawnByAdmin
+		state.withdrawal = history.WithdrawnByAdmin
 	// This includes withdrawals whose log entries were lost in a restore from a backup.
 	case len(found.Withdrawals) > 0 || len(lost.Withdrawals) > 0:
-		state.withdrawal = offer.WithdrawnByOthers
+		state.withdrawal = history.WithdrawnByOthers
 	}
 	return state, nil
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/offer"
 	"github.com/reprosign/reprosign/internal/release/download"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // downloadTimeout is how long a rollback waits for a rebuilder to begin the upload of an old file.
@@ -50,14 +50,14 @@ func (x *indexRollback) fetchReturning(ctx context.Context) error {
 // findCopy returns a local copy of the package file with the given name and digest. It
 // tries the repository, then other directories on this machine, and finally downloads the
 // file from the server.
-func (x *indexRollback) findCopy(ctx context.Context, name string, sha256 attest.Digest) (repository.Package, error) {
+func (x *indexRollback) findCopy(ctx context.Context, name string, sha256 attest.Digest) (repodir.Package, error) {
 	if x.publishes() {
 		if err := x.site.Fetch(ctx, name); err != nil {
-			return repository.Package{}, err
+			return repodir.Package{}, err
 		}
 	}
 	if err := x.readStoredCopies(name); err != nil {
-		return repository.Package{}, err
+		return repodir.Package{}, err
 	}
 	if p, found := x.copies[sha256]; found {
 		return p, nil
@@ -75,7 +75,7 @@ func (x *indexRollback) findCopy(ctx context.Context, name string, sha256 attest
 
 // findLocalCopy looks for a file in the working directory, and beside the files that the
 // user has passed.
-func (x *indexRollback) findLocalCopy(name string, sha256 attest.Digest) (repository.Package, bool) {
+func (x *indexRollback) findLocalCopy(name string, sha256 attest.Digest) (repodir.Package, bool) {
 	dirs := []string{"."}
 	for _, path := range x.given {
 		dirs = appendNew(dirs, filepath.Dir(path))
@@ -85,10 +85,10 @@ func (x *indexRollback) findLocalCopy(name string, sha256 attest.Digest) (reposi
 			return p, true
 		}
 	}
-	return repository.Package{}, false
+	return repodir.Package{}, false
 }
 
-func (x *indexRollback) download(ctx context.Context, name string, sha256 attest.Digest) (repository.Package, error) {
+func (x *indexRollback) download(ctx context.Context, name string, sha256 attest.Digest) (repodir.Package, error) {
 	path, err := download.Package(ctx, x.publisher, time.Now().Add(downloadTimeout), x.index, sha256, x.downloads)
 	if errors.Is(err, download.ErrNoCopy) {
 		err = fmt.Errorf("found no copy of %s with the SHA-256 %v, and cannot download it; nothing was changed: %w", words.Plain(name), sha256, err)
@@ -96,12 +96,12 @@ func (x *indexRollback) download(ctx context.Context, name string, sha256 attest
 			x.command(x.arguments()...))
 	}
 	if err != nil {
-		return repository.Package{}, err
+		return repodir.Package{}, err
 	}
 	return x.index.ReadPackage(path)
 }
 
-func fileNames(files []offer.File) []string {
+func fileNames(files []history.File) []string {
 	var names []string
 	for _, f := range files {
 		names = append(names, f.FileName)
@@ -109,7 +109,7 @@ func fileNames(files []offer.File) []string {
 	return names
 }
 
-func digestsOf(files []offer.File) []attest.Digest {
+func digestsOf(files []history.File) []attest.Digest {
 	var digests []attest.Digest
 	for _, f := range files {
 		digests = append(digests, f.SHA256)
@@ -118,8 +118,8 @@ func digestsOf(files []offer.File) []attest.Digest {
 }
 
 // offersAfter returns the files that clients get once changes are made, each once.
-func offersAfter(changes []offer.Change) []offer.File {
-	var files []offer.File
+func offersAfter(changes []history.Change) []history.File {
+	var files []history.File
 	for _, c := range changes {
 		if c.After != nil {
 			files = appendNew(files, *c.After)

@@ -9,9 +9,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -37,14 +37,14 @@ func (x *indexRollback) readHost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	host := &offer.Host{
+	host := &history.Host{
 		Served:   x.facts.knownFilesOf(served),
 		Carried:  x.facts.knownFilesOf(carried),
 		Packages: map[attest.Digest]bool{},
 		Evidence: map[attest.Digest]bool{},
 	}
 	for _, s := range x.facts.Spans {
-		evidence := filepath.FromSlash(repoevidence.EvidencePath(x.index.Suite.Name, s.SHA256))
+		evidence := filepath.FromSlash(evidencelayout.EvidencePath(x.index.Suite.Name, s.SHA256))
 		host.Packages[s.SHA256] = names[s.FileName]
 		host.Evidence[s.SHA256] = osfile.Exists(filepath.Join(x.site.Dir, evidence))
 	}
@@ -58,26 +58,26 @@ func (x *indexRollback) readHost(ctx context.Context) error {
 // namesOnlyUnservedVersions reports whether each request has the form NAME=VERSION, and the rollback would take
 // no file away from the remote's indexes.
 func (r *rollback) namesOnlyUnservedVersions() bool {
-	lacksBadVersion := func(q offer.Request) bool { return q.Version == "" || q.File != nil }
+	lacksBadVersion := func(q history.Request) bool { return q.Version == "" || q.File != nil }
 	if r.Remote == "" || slices.ContainsFunc(r.requests, lacksBadVersion) {
 		return false
 	}
-	plans, err := offer.Choose(r.histories(), r.requests...)
+	plans, err := history.Choose(r.histories(), r.requests...)
 	// A refusal counts as false here. The final choice of the plan reports it.
-	return err == nil && !slices.ContainsFunc(plans, (*offer.Plan).ChangesIndex)
+	return err == nil && !slices.ContainsFunc(plans, (*history.Plan).ChangesIndex)
 }
 
 // knownFilesOf returns the files of those entries whose package name occurs in the index's
 // history.
-func (f *rollbackFacts) knownFilesOf(entries []repoindex.Entry) []offer.File {
+func (f *rollbackFacts) knownFilesOf(entries []repoindex.Entry) []history.File {
 	isKnown := map[string]bool{}
 	for _, s := range f.Spans {
 		isKnown[s.Name] = true
 	}
-	var files []offer.File
+	var files []history.File
 	for _, e := range entries {
 		if isKnown[e.Name] {
-			files = appendNew(files, indexrecord.FileOf(e))
+			files = appendNew(files, indexformat.ListedFileOf(e))
 		}
 	}
 	return files

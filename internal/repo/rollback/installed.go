@@ -5,14 +5,14 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/offer"
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
+	"github.com/reprosign/reprosign/internal/repo/history"
 )
 
 // warnOfInstalled warns that machines with a bad version do not downgrade automatically,
 // and prints how their users can downgrade.
 func (r *rollback) warnOfInstalled() {
-	var releases []offer.Release
+	var releases []history.Release
 	var versions []string // Each index spells the version of a release in its own way, and one spelling is enough.
 	for _, x := range r.indexes {
 		for _, c := range x.findStuckChanges() {
@@ -35,13 +35,13 @@ func (r *rollback) warnOfInstalled() {
 }
 
 // findStuckChanges returns the changes whose machines may be stuck on a higher installed
-// version. A change ([offer.Change]) is about one slot, which is a package as the machines
+// version. A change ([history.Change]) is about one slot, which is a package as the machines
 // of one architecture see it. It gives the slot's offer, the file that these machines
 // choose, before and after the rollback. Source rpms are ignored, because nobody installs
 // them.
-func (x *indexRollback) findStuckChanges() []offer.Change {
-	return slices.DeleteFunc(slices.Clone(x.plan.Offers), func(c offer.Change) bool {
-		return c.Architecture == rpmname.SourceArchitecture || len(x.findHigherFiles(c)) == 0
+func (x *indexRollback) findStuckChanges() []history.Change {
+	return slices.DeleteFunc(slices.Clone(x.plan.Offers), func(c history.Change) bool {
+		return c.Architecture == pkgname.RPMSourceArchitecture || len(x.findHigherFiles(c)) == 0
 	})
 }
 
@@ -75,16 +75,16 @@ func (x *indexRollback) hintDowngrades() {
 func (x *indexRollback) findUsersArchitectures() []string {
 	var architectures []string
 	for _, c := range x.sortedOffers() {
-		if c.Architecture != rpmname.SourceArchitecture {
+		if c.Architecture != pkgname.RPMSourceArchitecture {
 			architectures = appendNew(architectures, c.Architecture)
 		}
 	}
-	isForAll := func(f offer.File) bool { return f.Architecture == x.format.AnyArchitecture }
+	isForAll := func(f history.File) bool { return f.Architecture == x.format.AnyArchitecture }
 	// Keep AnyArchitecture if it is the only entry, or if the program itself seems to be
 	// built for all architectures. plan.Releases has one file for each bad release, but that
 	// can be its keyring package, which says nothing about where the program runs. So some
 	// bad file other than a keyring must be for all architectures too.
-	hasMoreThanKeyring := slices.ContainsFunc(x.plan.Bad, func(f offer.File) bool { return isForAll(f) && !isKeyring(f.Name) })
+	hasMoreThanKeyring := slices.ContainsFunc(x.plan.Bad, func(f history.File) bool { return isForAll(f) && !isKeyring(f.Name) })
 	if len(architectures) == 1 || hasMoreThanKeyring && slices.ContainsFunc(x.plan.Releases, isForAll) {
 		return architectures
 	}
@@ -134,18 +134,18 @@ func (x *indexRollback) downgradeCommands(versions []string) []string {
 // findHigherFiles returns the files that the machines of c's slot may have installed, and
 // that no upgrade will replace. These are the versions above the new offer or, if there is
 // no new offer, the bad files.
-func (x *indexRollback) findHigherFiles(c offer.Change) []offer.File {
-	var files []offer.File
+func (x *indexRollback) findHigherFiles(c history.Change) []history.File {
+	var files []history.File
 	for _, s := range x.facts.Spans {
 		if s.Name != c.Package || s.Component != c.Component || !x.format.ServesAllOf(s.Architecture, c.Architecture) {
 			continue
 		}
-		isHigher := slices.Contains(x.plan.Bad, s.File)
+		isHigher := slices.Contains(x.plan.Bad, s.ListedFile)
 		if c.After != nil {
 			isHigher = x.format.CompareVersions(s.Version, c.After.Version) > 0
 		}
-		if isHigher && x.mayBeInstalled(s.File) {
-			files = append(files, s.File)
+		if isHigher && x.mayBeInstalled(s.ListedFile) {
+			files = append(files, s.ListedFile)
 		}
 	}
 	return files
@@ -155,7 +155,7 @@ func (x *indexRollback) findHigherFiles(c offer.Change) []offer.File {
 // repository is on a remote (a bucket or a Git branch). On a remote, f counts if it is
 // served now. A bad file also counts if the remote still has its evidence, which shows
 // that it was served earlier.
-func (x *indexRollback) mayBeInstalled(f offer.File) bool {
+func (x *indexRollback) mayBeInstalled(f history.File) bool {
 	host := x.facts.Host
 	return host == nil || slices.Contains(host.Served, f) || host.Evidence[f.SHA256] && slices.Contains(x.plan.Bad, f)
 }
@@ -164,10 +164,10 @@ func (x *indexRollback) mayBeInstalled(f offer.File) bool {
 // must downgrade. That includes a keyring package. It keeps its newer keys when it is
 // downgraded. Without the downgrade, it would not be upgraded by a later release whose
 // version is below the bad version, and would miss that release's keys.
-func (x *indexRollback) findDowngrades(stuck []offer.Change, architecture string) []string {
+func (x *indexRollback) findDowngrades(stuck []history.Change, architecture string) []string {
 	var versions []string
 	for _, c := range stuck {
-		hasOwnSlot := slices.ContainsFunc(x.plan.Offers, func(other offer.Change) bool {
+		hasOwnSlot := slices.ContainsFunc(x.plan.Offers, func(other history.Change) bool {
 			return other.Package == c.Package && other.Architecture == architecture
 		})
 		// A change for AnyArchitecture applies too, unless the package has a separate slot for

@@ -6,16 +6,16 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
-	"github.com/reprosign/reprosign/internal/pure/offer"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // readLacking helps both indexes of a repository roll back to the same release. If one
 // index has never listed that release, readLacking fetches the release's packages for it.
 // For example, a release may have been published for apt but not for rpm. See
-// [offer.Plan].Lacking.
+// [history.Plan].Lacking.
 func (r *rollback) readLacking(ctx context.Context) error {
 	_ = r.updatePlans() // The final choice reports any refusal.
 	for _, x := range r.indexes {
@@ -32,11 +32,11 @@ func (r *rollback) readLacking(ctx context.Context) error {
 // index has never listed. It leaves out withdrawn files, files that another release built
 // first, and packages whose name no index has listed, because the publisher evidently does
 // not offer them.
-func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release) error {
+func (x *indexRollback) readUnlisted(ctx context.Context, release history.Release) error {
 	names := map[attest.Digest]string{}
 	for _, status := range x.facts.attemptsAt(release) {
 		for _, a := range x.facts.packagesOf(status) {
-			fileName := outputname.Short(a.Name)
+			fileName := artifactname.Short(a.Name)
 			// Avoid the download if the file name already shows that the package is not
 			// offered.
 			if guessed := x.readFileName(fileName, release.Version).Name; guessed == "" || x.wasEverListed(guessed) {
@@ -47,9 +47,9 @@ func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release)
 	if err := x.facts.readFiles(ctx, slices.Collect(maps.Keys(names))); err != nil {
 		return err
 	}
-	byPath := map[string]repository.Package{}
+	byPath := map[string]repodir.Package{}
 	for sha256, fileName := range names {
-		if x.facts.Withdrawn[sha256] != offer.NotWithdrawn || x.facts.Releases[sha256] != release {
+		if x.facts.Withdrawn[sha256] != history.NotWithdrawn || x.facts.Releases[sha256] != release {
 			continue
 		}
 		p, err := x.findCopy(ctx, fileName, sha256)
@@ -61,9 +61,9 @@ func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release)
 		}
 	}
 	// Of several variants of a package, keep the one that runs on the most machines.
-	chosen, _ := repository.ChooseVariants(slices.Sorted(maps.Keys(byPath)))
+	chosen, _ := repodir.ChooseVariants(slices.Sorted(maps.Keys(byPath)))
 	for _, path := range chosen {
-		x.facts.Unlisted = append(x.facts.Unlisted, indexrecord.FileOf(byPath[path].Entry))
+		x.facts.Unlisted = append(x.facts.Unlisted, indexformat.ListedFileOf(byPath[path].Entry))
 	}
 	return nil
 }
@@ -72,6 +72,6 @@ func (x *indexRollback) readUnlisted(ctx context.Context, release offer.Release)
 // index that takes part in the rollback.
 func (r *rollback) wasEverListed(name string) bool {
 	return slices.ContainsFunc(r.participants(), func(x *indexRollback) bool {
-		return slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.Name == name })
+		return slices.ContainsFunc(x.facts.Spans, func(s history.Span) bool { return s.Name == name })
 	})
 }

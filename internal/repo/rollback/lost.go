@@ -8,8 +8,8 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -21,7 +21,7 @@ func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 	if !r.publishes() {
 		return nil
 	}
-	var lost []offer.File
+	var lost []history.File
 	var displaced []string
 	for _, x := range r.indexes {
 		files, err := x.findLost(ctx)
@@ -53,14 +53,14 @@ func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 // findLost returns the files of the affected packages that the repository's index lists and
 // the server's record lacks, if the server has lost that index in a restore. It omits the
 // files that the user has passed.
-func (x *indexRollback) findLost(ctx context.Context) ([]offer.File, error) {
-	var lost []offer.File
+func (x *indexRollback) findLost(ctx context.Context) ([]history.File, error) {
+	var lost []history.File
 	err := signindex.ReadLost(ctx, x.publisher, x.index, x.site.Dir, func(e repoindex.Entry) error {
-		isConcerned := slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.Name == e.Name || s.Source == e.Source })
-		isRecorded := slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.SHA256 == e.SHA256 })
+		isConcerned := slices.ContainsFunc(x.facts.Spans, func(s history.Span) bool { return s.Name == e.Name || s.Source == e.Source })
+		isRecorded := slices.ContainsFunc(x.facts.Spans, func(s history.Span) bool { return s.SHA256 == e.SHA256 })
 		_, isGiven := x.copies[e.SHA256]
 		if isConcerned && !isRecorded && !isGiven {
-			lost = appendNew(lost, indexrecord.FileOf(e))
+			lost = appendNew(lost, indexformat.ListedFileOf(e))
 		}
 		return nil
 	})

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
 )
 
 // The signer lets an index go back to a lower version only if the admins have signed a
@@ -30,7 +30,7 @@ func lastsFor(until attest.Time, d time.Duration) bool { return until > attest.A
 
 // findUnpermitted returns the files for which the admins must sign a rollback permission,
 // because neither an exemption nor a logged permission covers them.
-func (x *indexRollback) findUnpermitted(ctx context.Context) ([]offer.File, error) {
+func (x *indexRollback) findUnpermitted(ctx context.Context) ([]history.File, error) {
 	files, err := x.findUnexempted(ctx)
 	if err != nil || len(files) == 0 {
 		return files, err
@@ -41,8 +41,8 @@ func (x *indexRollback) findUnpermitted(ctx context.Context) ([]offer.File, erro
 	}
 	// The signer judges the files of one package together, so a single logged permission
 	// must cover all of them.
-	return slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool {
-		ofPackage := slices.DeleteFunc(slices.Clone(files), func(other offer.File) bool { return other.Name != f.Name })
+	return slices.DeleteFunc(slices.Clone(files), func(f history.File) bool {
+		ofPackage := slices.DeleteFunc(slices.Clone(files), func(other history.File) bool { return other.Name != f.Name })
 		needed := x.facts.Permission(x.plan, ofPackage)
 		return slices.ContainsFunc(logged, func(given attest.Rollback) bool { return permitsAll(given, needed) })
 	}), nil
@@ -62,7 +62,7 @@ func containsAll[T comparable](list, items []T) bool {
 // findUnexempted returns the files that need a permission because they have no exemption
 // that lasts long enough. The candidates are plan.Permitted, the files that the index may
 // offer only with the admins' consent.
-func (x *indexRollback) findUnexempted(ctx context.Context) ([]offer.File, error) {
+func (x *indexRollback) findUnexempted(ctx context.Context) ([]history.File, error) {
 	files := x.plan.Permitted
 	needed := publishingTime
 	if !x.index.Index.KeepExempted {
@@ -74,7 +74,7 @@ func (x *indexRollback) findUnexempted(ctx context.Context) ([]offer.File, error
 			files = offersAfter(x.plan.Offers)
 		}
 	}
-	var unexempted []offer.File
+	var unexempted []history.File
 	for _, f := range files {
 		exemption, err := x.conn.Exemption(ctx, f.SHA256)
 		if err != nil {
@@ -92,7 +92,7 @@ func (x *indexRollback) findUnexempted(ctx context.Context) ([]offer.File, error
 }
 
 // draftPermission returns the unsigned statement that lets the index go back to some files.
-func (x *indexRollback) draftPermission(files []offer.File, reason string) (*admin.Approval, error) {
+func (x *indexRollback) draftPermission(files []history.File, reason string) (*statement.Approval, error) {
 	permission := x.facts.Permission(x.plan, files)
 	permission.At = attest.At(time.Now())
 	permission.Until = permission.At.Add(attest.MaxRollback)
@@ -100,7 +100,7 @@ func (x *indexRollback) draftPermission(files []offer.File, reason string) (*adm
 	permission.Suite = x.facts.index.Suite
 	permission.Index = x.facts.index.Index
 	permission.Reason = reason
-	a, err := admin.ApprovalOfRollback(permission)
+	a, err := statement.ApprovalOfRollback(permission)
 	if err != nil {
 		return nil, failure.Advise(err, "roll back fewer packages at once, or exempt the old files with reprosign index exempt and repeat this command")
 	}
@@ -118,7 +118,7 @@ func (x *indexRollback) exemptionTime() time.Duration {
 // canStandInFor reports whether a, an approval from an earlier run, can be used instead of
 // next. The user has seen only next, so a must name the same files, and must not end
 // later. It must also remain valid for publishingTime.
-func canStandInFor(a *admin.Approval, next *admin.Approval) bool {
+func canStandInFor(a *statement.Approval, next *statement.Approval) bool {
 	if a.Rollback == nil || a.Until > next.Until {
 		return false
 	}
@@ -136,7 +136,7 @@ func (x *indexRollback) checkReturningAreAllowed(ctx context.Context) error {
 	if x.index.Index.Rule == attest.IndexReport {
 		return nil
 	}
-	var refused []offer.File
+	var refused []history.File
 	for _, f := range x.plan.Returning {
 		isAllowed, err := x.isRebuiltOrExempt(ctx, f)
 		if err != nil {
@@ -164,7 +164,7 @@ func (x *indexRollback) checkNotStopped(ctx context.Context) error {
 	if x.index.Index.Rule == attest.IndexNew {
 		files = x.plan.Returning // This rule keeps the files that are listed already.
 	}
-	var stopped []offer.File
+	var stopped []history.File
 	for _, f := range files {
 		isStopped, err := isStoppedByTheft(ctx, x.publisher, x.index, f.SHA256)
 		if err != nil {
@@ -187,7 +187,7 @@ func (x *indexRollback) checkNotStopped(ctx context.Context) error {
 	return x.errStopped(stopped)
 }
 
-func (x *indexRollback) isRebuiltOrExempt(ctx context.Context, f offer.File) (bool, error) {
+func (x *indexRollback) isRebuiltOrExempt(ctx context.Context, f history.File) (bool, error) {
 	if _, isRebuilt := x.facts.Releases[f.SHA256]; isRebuilt {
 		return true, nil
 	}
@@ -196,7 +196,7 @@ func (x *indexRollback) isRebuiltOrExempt(ctx context.Context, f offer.File) (bo
 
 // isExempt reports whether f has an unexpired exemption, either by its digest or, if the
 // index allows that, by its package name.
-func (x *indexRollback) isExempt(ctx context.Context, f offer.File) (bool, error) {
+func (x *indexRollback) isExempt(ctx context.Context, f history.File) (bool, error) {
 	exemption, err := x.conn.Exemption(ctx, f.SHA256)
 	if err != nil {
 		return false, err

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/publisher/remote"
 	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/remote"
 )
 
 func publicationsOf(indexes []*indexRollback) []publish.Publication {

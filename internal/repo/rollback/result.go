@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
 )
 
 // hintPublishing ends a rollback for which the user named no repository, after the admins
@@ -62,7 +62,7 @@ func (x *indexRollback) reportOffers() {
 	for _, source := range x.sourcesOf(offered) {
 		versions := words.Plain(source) + " " + x.describeVersions(source, offered)
 		switch {
-		case slices.ContainsFunc(x.plan.Offers, offer.Change.Differs):
+		case slices.ContainsFunc(x.plan.Offers, history.Change.Differs):
 			x.Done("%s now offers %s", x.repositoryName(), versions)
 		case x.changesAnyIndex() || x.hasWithdrawn():
 			x.Done("%v offers %s, as before", x.index.Name(), versions)
@@ -76,7 +76,7 @@ func (x *indexRollback) reportOffers() {
 // version. It is called if there was nothing to roll back, in case the user meant that
 // version.
 func (r *rollback) hintGoingFurther() {
-	var hinted []offer.Release
+	var hinted []history.Release
 	for _, x := range r.indexes {
 		offered := offersAfter(x.plan.Offers)
 		for _, source := range x.sourcesOf(offered) {

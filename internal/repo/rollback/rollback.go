@@ -9,14 +9,14 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -43,7 +43,7 @@ type Options struct {
 //
 // RollBack goes as far as the available keys and the repository allow, and reports the
 // remaining steps. Calling it again resumes an interrupted rollback.
-func Run(ctx context.Context, c admin.Client, pub *publisher.Client, q Options, report func(*signindex.Result) error) error {
+func Run(ctx context.Context, c statement.Client, pub *publisher.Client, q Options, report func(*signindex.Result) error) error {
 	if q.Dir != "" && q.Remote != "" {
 		return failure.Usagef("--dir and --remote both name the repository; pass only one of them")
 	}
@@ -63,14 +63,14 @@ func Run(ctx context.Context, c admin.Client, pub *publisher.Client, q Options, 
 	return r.run(ctx, nil)
 }
 
-// rollback is the state of one call of [Run]. Package offer chooses the plan;
+// rollback is the state of one call of [Run]. Package history chooses the plan;
 // this type collects the facts for that choice, checks the plan, and carries it out.
 //
 // The embedded Rollback has the user's arguments. They and the fields declared here last
 // for the whole call. The embedded rollbackAttempt is reset by each call of
 // [rollback.run].
 type rollback struct {
-	admin.Client
+	statement.Client
 	Options
 	rollbackAttempt
 
@@ -96,12 +96,12 @@ type rollbackAttempt struct {
 	// choice of the plan, so that the other index goes back to the release of that file.
 	bystanders []*indexRollback
 
-	requests []offer.Request // the parsed arguments
-	given    []string        // the paths of the files among the arguments
+	requests []history.Request // the parsed arguments
+	given    []string          // the paths of the files among the arguments
 	// unlisted are the bad releases that no index has listed, as far as the server's history
 	// of the indexes shows. They need no plan, but are withdrawn so that a repeated job
 	// cannot publish them.
-	unlisted []offer.Release
+	unlisted []history.Release
 }
 
 // indexRollback is the part of a rollback that is about one index.
@@ -110,9 +110,9 @@ type indexRollback struct {
 
 	index  signindex.Target
 	format *indexformat.Format
-	copies map[attest.Digest]repository.Package // the package files on this machine
-	facts  *rollbackFacts                       // the history of the index, from which the plan is chosen
-	plan   *offer.Plan                          // set by [rollback.choose]
+	copies map[attest.Digest]repodir.Package // the package files on this machine
+	facts  *rollbackFacts                    // the history of the index, from which the plan is chosen
+	plan   *history.Plan                     // set by [rollback.choose]
 }
 
 // run makes one attempt at the rollback: it chooses a plan, checks it, gets the user's

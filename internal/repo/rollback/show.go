@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
 )
 
 // showPlan prints what the rollback will do, before the user confirms it: how each index
@@ -26,7 +26,7 @@ func (r *rollback) showPlan(s *rollbackStatements) {
 	}
 	for _, release := range s.releases {
 		r.Note("this withdraws release %s: %s", release.Release.Short(),
-			admin.TitleOf(bus.Holder{Source: release.Source, Version: release.Version, Architecture: release.Architecture, Suite: release.Suite}))
+			statement.TitleOf(bus.Holder{Source: release.Source, Version: release.Version, Architecture: release.Architecture, Suite: release.Suite}))
 	}
 	if len(s.toWithdraw) > 0 {
 		r.Note("this withdraws %s", words.Plain(strings.Join(slices.Sorted(maps.Values(s.toWithdraw)), ", ")))
@@ -108,7 +108,7 @@ func (x *indexRollback) warnOfMismatches() {
 func (x *indexRollback) showOffers() {
 	type line struct{ name, component, change string }
 	var lines []line
-	slots := map[line][]offer.Slot{}
+	slots := map[line][]history.Slot{}
 	for _, c := range x.sortedOffers() {
 		l := line{c.Package, c.Component, versionOf(c.Before) + " -> " + versionOf(c.After)}
 		if !c.Differs() {
@@ -139,29 +139,29 @@ func (x *indexRollback) showOffers() {
 // sortedOffers returns the offers of the plan, sorted by package and component. Within
 // each, the offer for AnyArchitecture comes last, because it is shown as "other
 // architectures".
-func (x *indexRollback) sortedOffers() []offer.Change {
-	rank := func(c offer.Change) int {
+func (x *indexRollback) sortedOffers() []history.Change {
+	rank := func(c history.Change) int {
 		if c.Architecture == x.format.AnyArchitecture {
 			return 1
 		}
 		return 0
 	}
-	return slices.SortedStableFunc(slices.Values(x.plan.Offers), func(a, b offer.Change) int {
+	return slices.SortedStableFunc(slices.Values(x.plan.Offers), func(a, b history.Change) int {
 		return cmp.Or(cmp.Compare(a.Package, b.Package), cmp.Compare(a.Component, b.Component), cmp.Compare(rank(a), rank(b)))
 	})
 }
 
 // showPermission prints that the admins will permit the index to go back to files.
-func (x *indexRollback) showPermission(files []offer.File) {
+func (x *indexRollback) showPermission(files []history.File) {
 	admins := words.Count(x.publisher.Policy.Admins.Threshold, "admin")
 	x.Note("this permits index %s to go back to %s, which requires %s", x.index.Index.Name, listFiles(files), admins)
 }
 
 // describeSlots names the package that slots have in common. It adds their architectures if
 // the index can list several.
-func (x *indexRollback) describeSlots(slots ...offer.Slot) string {
+func (x *indexRollback) describeSlots(slots ...history.Slot) string {
 	name := slots[0].Package
-	if slices.ContainsFunc(x.plan.Offers, func(c offer.Change) bool { return c.Component != slots[0].Component }) {
+	if slices.ContainsFunc(x.plan.Offers, func(c history.Change) bool { return c.Component != slots[0].Component }) {
 		name += " in " + slots[0].Component
 	}
 	if !x.format.ManyArchitectures {
@@ -171,7 +171,7 @@ func (x *indexRollback) describeSlots(slots ...offer.Slot) string {
 	for _, slot := range slots {
 		architectures = append(architectures, slot.Architecture)
 	}
-	hasOthers := slices.ContainsFunc(x.plan.Offers, func(c offer.Change) bool {
+	hasOthers := slices.ContainsFunc(x.plan.Offers, func(c history.Change) bool {
 		return c.Package == slots[0].Package && !slices.Contains(architectures, c.Architecture)
 	})
 	return words.Plain(name) + " (" + x.describeArchitectures(architectures, hasOthers) + ")"
@@ -190,17 +190,17 @@ func (x *indexRollback) describeArchitectures(architectures []string, hasOthers 
 	return "all architectures"
 }
 
-func versionOf(f *offer.File) string {
+func versionOf(f *history.File) string {
 	if f == nil {
 		return "nothing"
 	}
 	return words.Plain(f.Version)
 }
 
-func listFiles(files []offer.File) string { return words.Plain(strings.Join(fileNames(files), ", ")) }
+func listFiles(files []history.File) string { return words.Plain(strings.Join(fileNames(files), ", ")) }
 
 // sourcesOf returns the sources of some files.
-func (x *indexRollback) sourcesOf(files []offer.File) []string {
+func (x *indexRollback) sourcesOf(files []history.File) []string {
 	var sources []string
 	for _, f := range files {
 		sources = appendNew(sources, x.facts.ReleaseOf(f).Source)
@@ -209,22 +209,22 @@ func (x *indexRollback) sourcesOf(files []offer.File) []string {
 }
 
 // ofSource returns the files that were built from source.
-func (x *indexRollback) ofSource(source string, files []offer.File) []offer.File {
-	return slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool { return x.facts.ReleaseOf(f).Source != source })
+func (x *indexRollback) ofSource(source string, files []history.File) []history.File {
+	return slices.DeleteFunc(slices.Clone(files), func(f history.File) bool { return x.facts.ReleaseOf(f).Source != source })
 }
 
 // describeVersion names the version of the release of f, as the clients of the index spell it.
-func (x *indexRollback) describeVersion(f offer.File) string {
+func (x *indexRollback) describeVersion(f history.File) string {
 	return words.Plain(x.facts.SourceVersionOf(f))
 }
 
 // describeVersions returns the versions of source among files, joined with "and". It
 // returns "" if there are none.
-func (x *indexRollback) describeVersions(source string, files []offer.File) string {
+func (x *indexRollback) describeVersions(source string, files []history.File) string {
 	files = x.ofSource(source, files)
 	// Ignore keyring packages if there are others. A keyring rpm has its own release
 	// number, which no package of the product shares.
-	if product := slices.DeleteFunc(slices.Clone(files), func(f offer.File) bool { return isKeyring(f.Name) }); len(product) > 0 {
+	if product := slices.DeleteFunc(slices.Clone(files), func(f history.File) bool { return isKeyring(f.Name) }); len(product) > 0 {
 		files = product
 	}
 	var versions []string
@@ -235,13 +235,13 @@ func (x *indexRollback) describeVersions(source string, files []offer.File) stri
 }
 
 // offeredBadFiles returns a file of each bad release that machines may have installed.
-func (x *indexRollback) offeredBadFiles() []offer.File {
-	return slices.DeleteFunc(slices.Clone(x.plan.Releases), func(f offer.File) bool { return !x.mayBeInstalled(f) })
+func (x *indexRollback) offeredBadFiles() []history.File {
+	return slices.DeleteFunc(slices.Clone(x.plan.Releases), func(f history.File) bool { return !x.mayBeInstalled(f) })
 }
 
 // titles returns a phrase for each source that changes, such as "hello from 1.3 to 1.2".
 func (x *indexRollback) titles() []string {
-	changes := slices.DeleteFunc(slices.Clone(x.plan.Offers), func(c offer.Change) bool { return !c.Differs() })
+	changes := slices.DeleteFunc(slices.Clone(x.plan.Offers), func(c history.Change) bool { return !c.Differs() })
 	var titles []string
 	for _, source := range x.sourcesOf(slices.Concat(x.plan.Leaving, x.plan.Returning, offersAfter(changes))) {
 		bad := x.describeVersions(source, x.offeredBadFiles())

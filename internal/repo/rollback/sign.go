@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
 )
 
 // rollbackSigning has all that is needed to sign the statements of a rollback: the
@@ -27,7 +27,7 @@ type rollbackSigning struct {
 // savedApproval is an approval, together with the file in which it is saved for the other
 // admins.
 type savedApproval struct {
-	*admin.Approval
+	*statement.Approval
 
 	file string
 }
@@ -46,7 +46,7 @@ func (r *rollback) prepareSigning(s *rollbackStatements) (*rollbackSigning, erro
 	}
 	// Load every key, so that a bad one fails early. The first signs the withdrawals.
 	for i, file := range r.signingKeys() {
-		key, err := admin.LoadKey(file, r.publisher.Policy, attest.RoleAdmin)
+		key, err := statement.LoadKey(file, r.publisher.Policy, attest.RoleAdmin)
 		if err != nil {
 			return nil, err
 		}
@@ -125,7 +125,7 @@ func (s *rollbackSigning) withdrawAll(ctx context.Context) error {
 		w.By = s.key.Name()
 		w.Reason = s.reason
 		w.At = attest.At(time.Now())
-		d := admin.WithdrawalDraft{Conn: s.conn, Key: s.key, Statement: w}
+		d := statement.WithdrawalDraft{Conn: s.conn, Key: s.key, Statement: w}
 		if err := d.Submit(ctx); err != nil {
 			return err
 		}
@@ -137,7 +137,7 @@ func (s *rollbackSigning) withdrawAll(ctx context.Context) error {
 // and otherwise saves it to a.file. If that file has an equivalent approval from an earlier
 // run, it continues with that approval.
 func (s *rollbackSigning) approve(ctx context.Context, a savedApproval) (savedApproval, error) {
-	if saved := admin.ParseApproval(a.file); saved != nil && canStandInFor(saved, a.Approval) {
+	if saved := statement.ParseApproval(a.file); saved != nil && canStandInFor(saved, a.Approval) {
 		a.Approval = saved // It has collected signatures already.
 	}
 	a.Effect = "permitted"
@@ -151,7 +151,7 @@ func (s *rollbackSigning) approve(ctx context.Context, a savedApproval) (savedAp
 // approvalFile returns the name of the file for the approval about f. The name is derived
 // from f's source, so that a later run finds the collected signatures. The rpm index has a
 // separate name, because one command can write approvals for both debs and rpms.
-func (x *indexRollback) approvalFile(f offer.File) string {
+func (x *indexRollback) approvalFile(f history.File) string {
 	// Only rpm has SignerReadsPackages.
 	if x.format.SignerReadsPackages {
 		return "rollback-" + x.nameOfSource(f) + "-rpm.json"
@@ -169,7 +169,7 @@ func (r *rollback) signingKeys() []string {
 
 // nameOfSource returns the name of f's source for use in a file name. The name comes from
 // the coordinator, so if it is not a valid package name, f's short digest is used instead.
-func (x *indexRollback) nameOfSource(f offer.File) string {
+func (x *indexRollback) nameOfSource(f history.File) string {
 	if source := x.facts.ReleaseOf(f).Source; attest.CheckPackageName(source) == nil {
 		return source
 	}

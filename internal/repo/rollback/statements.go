@@ -7,11 +7,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/offer"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -24,8 +24,8 @@ import (
 type rollbackStatements struct {
 	// releases are the releases to withdraw without their files.
 	releases   []*bus.ReleaseStatus
-	toWithdraw map[attest.Digest]string        // the files to withdraw, with their names
-	toPermit   map[signindex.Name][]offer.File // the files to permit, by index; no list is empty
+	toWithdraw map[attest.Digest]string          // the files to withdraw, with their names
+	toPermit   map[signindex.Name][]history.File // the files to permit, by index; no list is empty
 }
 
 func (s *rollbackStatements) withdraws() bool { return len(s.releases) > 0 || len(s.toWithdraw) > 0 }
@@ -53,7 +53,7 @@ func (s *rollbackStatements) includes(other *rollbackStatements) bool {
 // findMissingStatements returns the statements that the plans of all indexes require,
 // without those that are in force already.
 func (r *rollback) findMissingStatements(ctx context.Context) (*rollbackStatements, error) {
-	s := &rollbackStatements{toWithdraw: map[attest.Digest]string{}, toPermit: map[signindex.Name][]offer.File{}}
+	s := &rollbackStatements{toWithdraw: map[attest.Digest]string{}, toPermit: map[signindex.Name][]history.File{}}
 	for _, x := range r.indexes {
 		if err := x.addMissingStatements(ctx, s); err != nil {
 			return nil, err
@@ -76,7 +76,7 @@ func (x *indexRollback) addMissingStatements(ctx context.Context, s *rollbackSta
 	}
 	// Skip only the files that an admin has withdrawn. A publisher's withdrawal does not
 	// let the index go back to a lower version.
-	maps.DeleteFunc(bad, func(file attest.Digest, _ string) bool { return x.facts.Withdrawn[file] == offer.WithdrawnByAdmin })
+	maps.DeleteFunc(bad, func(file attest.Digest, _ string) bool { return x.facts.Withdrawn[file] == history.WithdrawnByAdmin })
 	maps.Copy(s.toWithdraw, bad)
 	permit, err := x.findUnpermitted(ctx)
 	if len(permit) > 0 {
@@ -87,7 +87,7 @@ func (x *indexRollback) addMissingStatements(ctx context.Context, s *rollbackSta
 
 // badReleases returns the releases to withdraw: those of the bad files in all indexes, and
 // those that the user named although no index is known to have listed them.
-func (r *rollback) badReleases() []offer.Release {
+func (r *rollback) badReleases() []history.Release {
 	releases := slices.Clone(r.unlisted)
 	for _, x := range r.participants() {
 		for _, f := range x.plan.Bad {
@@ -107,8 +107,8 @@ func (x *indexRollback) findBadFiles(ctx context.Context, filesOf func(*bus.Rele
 			if err := x.facts.readFiles(ctx, []attest.Digest{a.SHA256}); err != nil {
 				return nil, err
 			}
-			if x.facts.Releases[a.SHA256] == (offer.Release{Source: release.Source, Version: release.Version}) {
-				bad[a.SHA256] = outputname.Short(a.Name)
+			if x.facts.Releases[a.SHA256] == (history.Release{Source: release.Source, Version: release.Version}) {
+				bad[a.SHA256] = artifactname.Short(a.Name)
 			}
 		}
 	}
@@ -129,7 +129,7 @@ func (x *indexRollback) packagesOfSuite(release *bus.ReleaseStatus) []bus.Artifa
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(release.Artifacts), func(a bus.ArtifactStatus) bool {
-		format := admin.FormatOfPackage(a.Name)
+		format := statement.FormatOfPackage(a.Name)
 		return format == nil || !slices.Contains(formats, format.Name)
 	})
 }

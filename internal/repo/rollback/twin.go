@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // mergeIntoMain moves the spans of the apt component twin into the component main. A span
@@ -17,17 +17,17 @@ import (
 //
 // A rollback cannot give the two components different files, and either may have the longer
 // history, so it treats them as one. Overlapping spans of a file become one span.
-func mergeIntoMain(spans []offer.Span, twin string) []offer.Span {
+func mergeIntoMain(spans []history.Span, twin string) []history.Span {
 	if twin == "" {
 		return spans
 	}
-	var merged []offer.Span
+	var merged []history.Span
 	latest := map[attest.Digest]int{} // the position of each file's latest span in merged
-	byEntered := func(a, b offer.Span) int { return cmp.Compare(a.Entered, b.Entered) }
+	byEntered := func(a, b history.Span) int { return cmp.Compare(a.Entered, b.Entered) }
 	for _, s := range slices.SortedStableFunc(slices.Values(spans), byEntered) {
 		// A component can have a suffix, as in "main/debian-installer".
 		if top, _, _ := strings.Cut(s.Component, "/"); top == twin {
-			s.Component = repository.MainComponent + strings.TrimPrefix(s.Component, twin)
+			s.Component = repodir.MainComponent + strings.TrimPrefix(s.Component, twin)
 		}
 		i, isKnown := latest[s.SHA256]
 		overlaps := isKnown && merged[i].Component == s.Component && s.Entered <= merged[i].End()

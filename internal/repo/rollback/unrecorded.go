@@ -10,14 +10,14 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
-	"github.com/reprosign/reprosign/internal/pure/offer"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // olderFile is a package file that the index may have listed before the record begins. The
-// record is the server's history of the index. It consists of spans ([offer.Span]), each a
+// record is the server's history of the index. It consists of spans ([history.Span]), each a
 // period during which the index listed a file. A rollback that finds no earlier version in
 // the record searches these files.
 type olderFile struct {
@@ -45,10 +45,10 @@ func (f olderFile) leavesIn(d attest.IndexDecision) bool {
 // the record lacks, while an index lists another version of its packages. Such a release
 // was never published here, or left the index before the record begins.
 func (r *rollback) setAsideUnlisted() {
-	var remaining []offer.Request
+	var remaining []history.Request
 	for _, q := range r.requests {
-		var named []offer.Release
-		if _, err := offer.Choose(r.histories(), q); errors.Is(err, offer.ErrUnknownVersion) {
+		var named []history.Release
+		if _, err := history.Choose(r.histories(), q); errors.Is(err, history.ErrUnknownVersion) {
 			for _, x := range r.indexes {
 				named = append(named, x.findReleasesOfListedPackages(q)...)
 			}
@@ -62,17 +62,17 @@ func (r *rollback) setAsideUnlisted() {
 }
 
 // findReleasesOfListedPackages returns the releases that q names, if the index lists any version of their packages.
-func (x *indexRollback) findReleasesOfListedPackages(q offer.Request) []offer.Release {
-	var releases []offer.Release
+func (x *indexRollback) findReleasesOfListedPackages(q history.Request) []history.Release {
+	var releases []history.Release
 	for _, release := range x.facts.releases[q.Name] {
 		for _, a := range x.facts.packagesOf(release) {
-			p := x.readFileName(outputname.Short(a.Name), release.Version)
+			p := x.readFileName(artifactname.Short(a.Name), release.Version)
 			// q may have the release's version, with or without the "v" of a tag, or the
 			// package's version.
 			isNamed := slices.Contains([]string{release.Version, "v" + release.Version, p.Version}, q.Version)
-			isListed := slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool { return s.IsListed() && s.Name == p.Name })
+			isListed := slices.ContainsFunc(x.facts.Spans, func(s history.Span) bool { return s.IsListed() && s.Name == p.Name })
 			if isNamed && isListed {
-				releases = append(releases, offer.Release{Source: release.Source, Version: release.Version})
+				releases = append(releases, history.Release{Source: release.Source, Version: release.Version})
 			}
 		}
 	}
@@ -117,10 +117,10 @@ func (x *indexRollback) readUnrecorded(ctx context.Context) error {
 // findUnresolvedSlots updates the plans, and returns the slots whose earlier version may be
 // older than the record and has not been found yet. A slot is one package as the machines
 // of one architecture see it.
-func (x *indexRollback) findUnresolvedSlots() []offer.Slot {
+func (x *indexRollback) findUnresolvedSlots() []history.Slot {
 	_ = x.updatePlans() // The final choice reports any refusal.
-	return slices.DeleteFunc(x.plan.Unrecorded, func(slot offer.Slot) bool {
-		return slices.ContainsFunc(x.facts.Spans, func(s offer.Span) bool {
+	return slices.DeleteFunc(x.plan.Unrecorded, func(slot history.Slot) bool {
+		return slices.ContainsFunc(x.facts.Spans, func(s history.Span) bool {
 			// A negative Left marks a span that addOlderSpan has added.
 			return s.Left < 0 && s.Name == slot.Package && x.format.ServesAllOf(s.Architecture, slot.Architecture)
 		})
@@ -147,7 +147,7 @@ func (x *indexRollback) findOlderFiles(ctx context.Context) ([]olderFile, error)
 			if known, isKnown := byDigest[a.SHA256]; isKnown && known.since < release.Opened {
 				continue
 			}
-			fileName := outputname.Short(a.Name)
+			fileName := artifactname.Short(a.Name)
 			p := x.readFileName(fileName, release.Version)
 			byDigest[a.SHA256] = olderFile{fileName: fileName, sha256: a.SHA256, since: release.Opened, name: p.Name, architecture: p.Architecture}
 		}
@@ -158,14 +158,14 @@ func (x *indexRollback) findOlderFiles(ctx context.Context) ([]olderFile, error)
 	if err := x.facts.readFiles(ctx, slices.Collect(maps.Keys(byDigest))); err != nil {
 		return nil, err
 	}
-	isWithdrawn := func(f olderFile) bool { return x.facts.Withdrawn[f.sha256] != offer.NotWithdrawn }
+	isWithdrawn := func(f olderFile) bool { return x.facts.Withdrawn[f.sha256] != history.NotWithdrawn }
 	return slices.DeleteFunc(slices.Collect(maps.Values(byDigest)), isWithdrawn), nil
 }
 
 // readFileName derives a package's name, version and architecture from its file name. It
 // returns the zero value if the file name is unconventional.
 func (x *indexRollback) readFileName(fileName, releaseVersion string) packaging.FileName {
-	if p, fromTag := tagpackage.Guess(fileName, x.format.PackageKind, releaseVersion); fromTag {
+	if p, fromTag := pkgname.Guess(fileName, x.format.PackageKind, releaseVersion); fromTag {
 		return packaging.FileName{Name: p.Name, Version: p.Version, Architecture: p.Architecture}
 	}
 	if p, isUsual := packaging.ParseFileName(fileName); isUsual {
@@ -176,9 +176,9 @@ func (x *indexRollback) readFileName(fileName, releaseVersion string) packaging.
 
 // findLastDeparture returns the position in history of the newest decision in which one of
 // files may have left one of slots, or notFound.
-func (x *indexRollback) findLastDeparture(ctx context.Context, history *indexHistory, files []olderFile, slots []offer.Slot) (int, error) {
+func (x *indexRollback) findLastDeparture(ctx context.Context, record *indexHistory, files []olderFile, slots []history.Slot) (int, error) {
 	fitting := slices.DeleteFunc(slices.Clone(files), func(f olderFile) bool {
-		fits := func(slot offer.Slot) bool {
+		fits := func(slot history.Slot) bool {
 			return f.name == slot.Package && x.format.ServesAllOf(f.architecture, slot.Architecture)
 		}
 		// Drop the files that are known to be for other slots. A file whose package name is
@@ -189,7 +189,7 @@ func (x *indexRollback) findLastDeparture(ctx context.Context, history *indexHis
 		return notFound, nil
 	}
 	oldest := slices.MinFunc(fitting, func(a, b olderFile) int { return cmp.Compare(a.since, b.since) })
-	return history.find(ctx, 0, oldest.since, func(d attest.IndexDecision) bool {
+	return record.find(ctx, 0, oldest.since, func(d attest.IndexDecision) bool {
 		return slices.ContainsFunc(fitting, func(f olderFile) bool { return f.leavesIn(d) })
 	})
 }
@@ -199,23 +199,23 @@ func (x *indexRollback) findLastDeparture(ctx context.Context, history *indexHis
 // lower for older decisions.
 //
 // The span's Keep, the number of versions that the index kept, tells the planner why f
-// left. 1 means that a newer version pushed f out, and [indexrecord.KeepAll] that the
+// left. 1 means that a newer version pushed f out, and [indexformat.KeepAll] that the
 // publisher removed it.
-func (x *indexRollback) addOlderSpan(ctx context.Context, history *indexHistory, f olderFile, at int, component string) error {
+func (x *indexRollback) addOlderSpan(ctx context.Context, record *indexHistory, f olderFile, at int, component string) error {
 	p, err := x.findCopy(ctx, f.fileName, f.sha256)
 	if err != nil {
 		return err
 	}
-	s := offer.Span{File: indexrecord.FileOf(p.Entry), Component: component, Entered: indexrecord.Unrecorded, Keep: 1}
+	s := history.Span{ListedFile: indexformat.ListedFileOf(p.Entry), Component: component, Entered: indexformat.Unrecorded, Keep: 1}
 	// The decision at position at may repeat an earlier removal: a removed file is named
 	// again as soon as its package is listed again. So look for the removal itself.
-	removedAt, err := history.find(ctx, at, f.since, f.isRemovedIn)
+	removedAt, err := record.find(ctx, at, f.since, f.isRemovedIn)
 	if err != nil {
 		return err
 	}
 	if removedAt != notFound {
 		at = removedAt
-		s.Keep = indexrecord.KeepAll
+		s.Keep = indexformat.KeepAll
 	}
 	s.Left = -1 - int64(at)
 	x.facts.Spans = append(x.facts.Spans, s)

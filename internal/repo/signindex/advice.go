@@ -8,9 +8,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // TargetsOf returns the indexes of p that have the given format, or all indexes if format
@@ -99,7 +99,7 @@ func canBuildSourcesOf(s, other *policy.Suite) bool {
 // no such index.
 func ExplainUncounted(p *policy.Policy, suite, file string) string {
 	for _, format := range indexformat.All() {
-		if repository.EndingOf(format, file) == "" {
+		if repodir.EndingOf(format, file) == "" {
 			continue
 		}
 		var names []string

@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // ownIndexAdvice is the advice for a distribution or a database that the policy does not have.
@@ -273,7 +273,7 @@ func ReadEvidence(path string) (*evidence.IndexBundle, attest.IndexRequest, erro
 func (t Target) PublishedAs(format *indexformat.Format) string {
 	// The format is rpm.
 	if format.SignerReadsPackages {
-		return repository.Repodata
+		return repodir.Repodata
 	}
 	// The format is pacman.
 	if format.Unnamed {
@@ -286,7 +286,7 @@ func (t Target) PublishedAs(format *indexformat.Format) string {
 // from found.Note, the request of a pending index, which is an index that was written but
 // neither published nor discarded. Without such a request, it reads the evidence of the
 // published index. It returns the zero value if neither can be read.
-func OwnerOf(found repository.Found, format *indexformat.Format) Name {
+func OwnerOf(found repodir.Found, format *indexformat.Format) Name {
 	request, err := attest.ParseIndexRequest(found.Note)
 	if err != nil {
 		_, request, _ = ReadEvidence(format.EvidencePath(found.Current))
@@ -298,7 +298,7 @@ func OwnerOf(found repository.Found, format *indexformat.Format) Name {
 // [OwnerOf].
 func (t Target) IsIn(dir string) bool {
 	format, err := indexformat.Lookup(t.Index.Format)
-	return err == nil && slices.ContainsFunc(repository.Find(dir, format.Name), func(found repository.Found) bool {
+	return err == nil && slices.ContainsFunc(repodir.Find(dir, format.Name), func(found repodir.Found) bool {
 		return OwnerOf(found, format) == t.Name()
 	})
 }
@@ -306,12 +306,12 @@ func (t Target) IsIn(dir string) bool {
 // FindIn returns the repository in dir that a run for t would continue, and reports whether
 // there is one. A repository with t's published name also qualifies if its evidence is
 // damaged. If the policy has renamed the index, the result may have the earlier name.
-func (t Target) FindIn(dir string) (own repository.Found, isThere bool) {
+func (t Target) FindIn(dir string) (own repodir.Found, isThere bool) {
 	format, err := indexformat.Lookup(t.Index.Format)
 	if err != nil {
 		return own, false
 	}
-	for _, found := range repository.Find(dir, format.Name) {
+	for _, found := range repodir.Find(dir, format.Name) {
 		owner := OwnerOf(found, format)
 		isOwn := owner == t.Name()
 		if found.Name == t.PublishedAs(format) && (isOwn || owner == Name{}) {

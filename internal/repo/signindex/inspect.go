@@ -9,22 +9,22 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/readable"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/lint"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // findFaults returns the package fields in x that package managers reject, without
 // duplicates, sorted by package name and version. x must be an apt or pacman index. As a
 // side effect it caches the digests of the packages, so that signing need not read the
 // package lists again.
-func (x *Index) findFaults() ([]readable.Finding, error) {
+func (x *Index) findFaults() ([]lint.Finding, error) {
 	report, err := inspectIndex(x.Format, x.Parsed.Content, x.open)
 	if err != nil {
 		return nil, err
 	}
 	x.digests = func() ([]attest.Digest, error) { return report.Files, nil }
-	slices.SortFunc(report.Findings, func(a, b readable.Finding) int {
+	slices.SortFunc(report.Findings, func(a, b lint.Finding) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), x.Format.CompareVersions(a.Version, b.Version),
 			cmp.Compare(a.File, b.File), cmp.Compare(a.Fault.Field, b.Fault.Field))
 	})
@@ -34,10 +34,10 @@ func (x *Index) findFaults() ([]readable.Finding, error) {
 // inspectIndex checks the entries of an index, whose main file is content, for fields that
 // clients reject. It reads only one form (plain or compressed) of each package list,
 // because the signer checks that the other forms have the same content.
-func inspectIndex(format *indexformat.Format, content []byte, open repository.OpenList) (all readable.Report, _ error) {
+func inspectIndex(format *indexformat.Format, content []byte, open repodir.OpenList) (all lint.Report, _ error) {
 	// A pacman database has no separate lists.
 	if format.SelfContained {
-		return readable.InDatabase(bytes.NewReader(content))
+		return lint.InDatabase(bytes.NewReader(content))
 	}
 	release, err := repoindex.ParseRelease(content)
 	if err != nil {
@@ -66,15 +66,15 @@ func inspectIndex(format *indexformat.Format, content []byte, open repository.Op
 	return all, nil
 }
 
-func inspectList(list repoindex.File, open repository.OpenList) (readable.Report, error) {
+func inspectList(list repoindex.File, open repodir.OpenList) (lint.Report, error) {
 	file, err := open(list)
 	if err != nil {
-		return readable.Report{}, err
+		return lint.Report{}, err
 	}
 	defer file.Close()
 	plain, err := repoindex.Unpack(list.Name, file)
 	if err != nil {
-		return readable.Report{}, err
+		return lint.Report{}, err
 	}
-	return readable.InList(plain)
+	return lint.InList(plain)
 }

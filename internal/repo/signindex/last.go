@@ -11,11 +11,11 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/publisher/remote"
-	"github.com/reprosign/reprosign/internal/pure/indexfile"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexfile"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/remote"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // Signed is the last signed version of an index, as downloaded from the coordinator.
@@ -28,7 +28,7 @@ type Signed struct {
 	Request  attest.Digest
 	Content  []byte
 	evidence []byte
-	Cache    repository.Cache // parsed packages of an rpm index, reused when the next index is written
+	Cache    repodir.Cache // parsed packages of an rpm index, reused when the next index is written
 }
 
 // LastSigned downloads the last signed version of an index. It returns nil if none was signed.
@@ -115,7 +115,7 @@ func readPackages(ctx context.Context, c *publisher.Client, x *Signed, t Target)
 
 // ListOpener returns a function that downloads a package list of x. The bus client verifies
 // the download against the list's digest.
-func ListOpener(ctx context.Context, c *publisher.Client, x *Signed) repository.OpenList {
+func ListOpener(ctx context.Context, c *publisher.Client, x *Signed) repodir.OpenList {
 	return func(f repoindex.File) (io.ReadCloser, error) {
 		list, err := c.Conn.OpenIndexFile(ctx, c.Name, x.Request, bus.RepositoryFile{SHA256: f.SHA256, Size: f.Size})
 		if bus.KindOf(err) == bus.KindNotFound {
@@ -145,7 +145,7 @@ func VerifySigned(ctx context.Context, c *publisher.Client, x *Signed) (attest.I
 
 // TwinOfMain returns the component that lists the same packages as main, or "" if there is
 // none.
-func (x *Signed) TwinOfMain() string { return repository.TwinOfMain(x.Content) }
+func (x *Signed) TwinOfMain() string { return repodir.TwinOfMain(x.Content) }
 
 // ErrOvertaken returns the error for an index that another job has got signed in the
 // meantime. It matches [remote.ErrChanged], so [publish.OnRemote] restarts.

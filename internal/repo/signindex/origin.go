@@ -5,7 +5,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/status/verdict"
+	"github.com/reprosign/reprosign/internal/repo/verdict"
 )
 
 // Origin describes the run of reprosign publish or rollback that has written an index. An

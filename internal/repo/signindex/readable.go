@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/readable"
+	"github.com/reprosign/reprosign/internal/repo/lint"
 )
 
 // checkReadable refuses the index if it has a new entry that clients (apt or pacman) cannot
@@ -49,7 +49,7 @@ func (q *Request) checkReadable(ctx context.Context) error {
 
 // selectNew returns those of findings that the last signed index did not have. It returns
 // none if this index is already signed, or if [publish.One] wrote it.
-func (q *Request) selectNew(ctx context.Context, findings []readable.Finding) ([]readable.Finding, error) {
+func (q *Request) selectNew(ctx context.Context, findings []lint.Finding) ([]lint.Finding, error) {
 	if q.Origin != nil {
 		return nil, nil // Publish has checked each file that it added.
 	}
@@ -63,24 +63,24 @@ func (q *Request) selectNew(ctx context.Context, findings []readable.Finding) ([
 	}
 	// Compare by digest and field name, because a tool may move the file or spell the field
 	// differently.
-	key := func(f readable.Finding) string { return f.SHA256.String() + strings.ToLower(f.Fault.Field) }
+	key := func(f lint.Finding) string { return f.SHA256.String() + strings.ToLower(f.Fault.Field) }
 	isSigned := map[string]bool{}
 	for _, f := range signed {
 		isSigned[key(f)] = true
 	}
-	return slices.DeleteFunc(slices.Clone(findings), func(f readable.Finding) bool { return isSigned[key(f)] }), nil
+	return slices.DeleteFunc(slices.Clone(findings), func(f lint.Finding) bool { return isSigned[key(f)] }), nil
 }
 
 // findSignedFaults returns the findings for the last signed index. It does not verify that
 // index, because a dishonest coordinator could only turn a refusal of the publisher's own
 // mistake into a warning.
-func (q *Request) findSignedFaults(ctx context.Context) ([]readable.Finding, error) {
+func (q *Request) findSignedFaults(ctx context.Context) ([]lint.Finding, error) {
 	last, err := LastStatus(ctx, q.Client, q.IndexName)
 	if err != nil || last == nil {
 		return nil, err
 	}
 	signed := &Signed{name: q.IndexName, Request: last.Request}
-	var report readable.Report
+	var report lint.Report
 	err = downloadIndexFile(ctx, q.Client, signed)
 	if err == nil {
 		report, err = inspectIndex(q.index.Format, signed.Content, ListOpener(ctx, q.Client, signed))
@@ -91,11 +91,11 @@ func (q *Request) findSignedFaults(ctx context.Context) ([]readable.Finding, err
 	return report.Findings, nil
 }
 
-func describeFinding(f readable.Finding) string {
+func describeFinding(f lint.Finding) string {
 	return words.Plain(fmt.Sprintf("clients cannot use the package %.80q in %s: %v", f.Name, path.Base(f.File), f.Fault))
 }
 
-func (q *Request) refuseUnreadable(found []readable.Finding) error {
+func (q *Request) refuseUnreadable(found []lint.Finding) error {
 	sentences := make([]string, len(found))
 	for i, f := range found {
 		sentences[i] = describeFinding(f)
@@ -104,11 +104,11 @@ func (q *Request) refuseUnreadable(found []readable.Finding) error {
 	return failure.Advise(err, "fix the package's metadata, build it again, and put the new file in its place")
 }
 
-func (q *Request) warnOfUnreadable(found []readable.Finding) error {
+func (q *Request) warnOfUnreadable(found []lint.Finding) error {
 	shown := found[:min(len(found), maxExplained)]
 	var sameName []repoindex.Entry
 	err := q.index.Packages(func(e repoindex.Entry) error {
-		if slices.ContainsFunc(shown, func(f readable.Finding) bool { return f.Name == e.Name }) {
+		if slices.ContainsFunc(shown, func(f lint.Finding) bool { return f.Name == e.Name }) {
 			sameName = append(sameName, e)
 		}
 		return nil
@@ -133,7 +133,7 @@ func (q *Request) warnOfUnreadable(found []readable.Finding) error {
 // seeing a lower version in listed as the newest. For example, 2.0 hides 1.0 unless 3.0 is
 // listed too. The signer allows the removal of such a package only in a rollback, which
 // needs the admins' permission.
-func (x *Index) hidesLowerVersion(f readable.Finding, listed []repoindex.Entry) bool {
+func (x *Index) hidesLowerVersion(f lint.Finding, listed []repoindex.Entry) bool {
 	return slices.ContainsFunc(listed, func(lower repoindex.Entry) bool {
 		if lower.Name != f.Name || !x.Format.ShareClients(lower.Architecture, f.Architecture) {
 			return false
@@ -150,7 +150,7 @@ func (x *Index) hidesLowerVersion(f readable.Finding, listed []repoindex.Entry) 
 
 // describeRemoval returns instructions for removing the package of f with the tool that
 // wrote the index.
-func (q *Request) describeRemoval(f readable.Finding) string {
+func (q *Request) describeRemoval(f lint.Finding) string {
 	x := q.index
 	if p := q.Origin; p != nil {
 		args := slices.Concat(p.Command, []string{"--remove", path.Base(f.File)}, p.Name.Flags())

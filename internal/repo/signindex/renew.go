@@ -15,8 +15,8 @@ import (
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/status/reason"
+	"github.com/reprosign/reprosign/internal/release/reason"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 )
 
 // signersOf returns the fingerprints of the certificates that should sign the index n under

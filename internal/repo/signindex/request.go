@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
-	"github.com/reprosign/reprosign/internal/status/reason"
-	"github.com/reprosign/reprosign/internal/status/verdict"
+	"github.com/reprosign/reprosign/internal/release/reason"
+	"github.com/reprosign/reprosign/internal/repo/evidencedir"
+	"github.com/reprosign/reprosign/internal/repo/verdict"
 )
 
 // ResubmitInterval is the pause, before jitter, until an index is requested again after its

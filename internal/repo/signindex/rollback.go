@@ -13,10 +13,10 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/status/verdict"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
+	"github.com/reprosign/reprosign/internal/repo/verdict"
 )
 
 // statementDelay is the maximum time to wait until the admins' statements for a rollback
@@ -96,7 +96,7 @@ func ReadLost(ctx context.Context, c *publisher.Client, t Target, dir string, ea
 	if err != nil {
 		return err
 	}
-	for _, found := range repository.Find(dir, format.Name) {
+	for _, found := range repodir.Find(dir, format.Name) {
 		if name, isLost := isLost(ctx, c, format.EvidencePath(found.Current)); !isLost || name != t.Name() {
 			continue
 		}
@@ -231,19 +231,19 @@ func (q *Request) rollbackCommand(packages ...string) string {
 
 // Stored returns all versions of the named packages that the repository in dir stores for
 // the index, whether or not they are listed.
-func (t Target) Stored(dir string, packages []string) ([]repository.Package, error) {
+func (t Target) Stored(dir string, packages []string) ([]repodir.Package, error) {
 	format, err := indexformat.Lookup(t.Index.Format)
 	if err != nil {
 		return nil, err
 	}
-	return repository.Stored(dir, format.Name, t.PublishedAs(format), packages)
+	return repodir.Stored(dir, format.Name, t.PublishedAs(format), packages)
 }
 
 // ReadPackage describes a package file, with the entry that [publish.One] would give it in the index.
-func (t Target) ReadPackage(file string) (repository.Package, error) {
+func (t Target) ReadPackage(file string) (repodir.Package, error) {
 	format, err := indexformat.Lookup(t.Index.Format)
 	if err != nil {
-		return repository.Package{}, err
+		return repodir.Package{}, err
 	}
-	return repository.ReadPackage(format.Name, t.PublishedAs(format), file)
+	return repodir.ReadPackage(format.Name, t.PublishedAs(format), file)
 }

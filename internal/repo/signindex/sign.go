@@ -13,9 +13,9 @@ import (
 	"github.com/reprosign/reprosign/internal/base/webfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/publisher/evidencedir"
-	"github.com/reprosign/reprosign/internal/pure/offer"
-	"github.com/reprosign/reprosign/internal/status/verdict"
+	"github.com/reprosign/reprosign/internal/repo/evidencedir"
+	"github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/verdict"
 )
 
 // Result is the outcome of checking, signing or publishing an index.
@@ -30,7 +30,7 @@ type Result struct {
 	// Changes lists what [publish.One] has changed for clients, starting with the
 	// changes of an interrupted run that it has finished. It is nil if no index was
 	// published, and for a rollback in a directory.
-	Changes []offer.Update
+	Changes []history.Update
 	// ToRollBack are the refused packages that a rollback would fix, as arguments of reprosign rollback.
 	ToRollBack []string
 

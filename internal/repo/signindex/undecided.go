@@ -10,9 +10,9 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/pure/outputname"
-	"github.com/reprosign/reprosign/internal/status/verdict"
+	"github.com/reprosign/reprosign/internal/repo/verdict"
 )
 
 // undecidedFiles holds the packages of an index for which the signer found no decision. It
@@ -64,11 +64,11 @@ func (q *Request) explainOtherNames(ctx context.Context, target Target, undecide
 		if decided == "" || decided == path.Base(p.Path) {
 			continue // The signer may not have read the decision yet.
 		}
-		p.Why = "it was signed under the name " + outputname.Short(decided)
+		p.Why = "it was signed under the name " + artifactname.Short(decided)
 		p.Advice = "publish it under that name"
 		// The log qualifies a name that can recur in every release, as in
 		// hello@1.2@amd64@hello.deb. Short returns the last part.
-		if outputname.IsQualified(decided) {
+		if artifactname.IsQualified(decided) {
 			p.Why += ", which lacks the version, so it cannot count as rebuilt in an index"
 			p.Advice = "add the version to the file's name in the build and release a new version, or ask the admins to exempt this file"
 		}

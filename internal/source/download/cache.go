@@ -12,7 +12,6 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/base/workdir"
 )
 
 const (
@@ -101,5 +100,5 @@ func (c cache) evict(entry fs.FileInfo) error {
 	if err := os.Rename(path, evicted); err != nil {
 		return err
 	}
-	return workdir.Remove(evicted)
+	return osfile.RemoveWorkDir(evicted)
 }

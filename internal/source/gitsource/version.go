@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/pure/pep440"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 )
 
 // versionStarts are the patterns that find the version in a path element of a tag. They are
@@ -40,9 +40,9 @@ func TagVersion(tag string) string {
 }
 
 // CheckVersion returns an error that wraps [ErrContradiction] unless the [TagVersion] of
-// tag equals version according to [pep440.Equal].
+// tag equals version according to [pkgname.SamePythonVersion].
 func CheckVersion(tag, version string) error {
-	if named := TagVersion(tag); !pep440.Equal(named, version) {
+	if named := TagVersion(tag); !pkgname.SamePythonVersion(named, version) {
 		return contradiction("tag %q names version %q, not %q", tag, named, version)
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/pure/savedtext/savedtexttest"
+	"github.com/reprosign/reprosign/internal/format/savedtext/savedtexttest"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/gitsource/gitsourcetest"
 	"github.com/reprosign/reprosign/internal/source/project"

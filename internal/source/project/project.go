@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/pure/pep440"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
@@ -258,7 +258,7 @@ func (p *Project) CheckRelease(source, version string) error {
 	case py == nil:
 	case py.name != "" && policy.NormalName(source) != policy.NormalName(py.name):
 		return &packaging.Contradiction{File: py.namedIn, What: "source", Requested: source, Found: py.name}
-	case py.version != "" && !pep440.Equal(version, py.version):
+	case py.version != "" && !pkgname.SamePythonVersion(version, py.version):
 		return &packaging.Contradiction{File: py.namedIn, What: "version", Requested: version, Found: py.version}
 	}
 	return nil

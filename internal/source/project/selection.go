@@ -5,7 +5,7 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 

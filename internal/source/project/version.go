@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/pure/pep440"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
 )
 
@@ -29,10 +29,10 @@ func checkTagSuffix(s string) error {
 }
 
 // dropsSuffix reports whether tagged ends in -RELEASE or -final, and the rest equals
-// version according to [pep440.Equal].
+// version according to [pkgname.SamePythonVersion].
 func dropsSuffix(tagged, version string) bool {
 	short, suffix := SplitTagSuffix(tagged)
-	return suffix != "" && pep440.Equal(short, version)
+	return suffix != "" && pkgname.SamePythonVersion(short, version)
 }
 
 // CheckTagVersion returns an error unless tag names version, as [gitsource.CheckVersion]

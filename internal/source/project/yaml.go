@@ -11,7 +11,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/yamlguard"
+	"github.com/reprosign/reprosign/internal/format/yamlguard"
 )
 
 // maxTokens limits the number of YAML tokens in a build file (.reprosign.yaml).

@@ -12,7 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // GoModule describes programs of a Go module.
@@ -72,7 +72,7 @@ func downloadedZip(path, mod, version string) (string, error) {
 	}
 	var d struct{ Path, Version, Zip, Error string } // the output has further members, which are ignored
 	if err := json.Unmarshal(data, &d); err != nil {
-		return "", fmt.Errorf("%s: %w", path, jsonerror.Plain(err))
+		return "", fmt.Errorf("%s: %w", path, savedtext.PlainJSONError(err))
 	}
 	switch {
 	case d.Error != "":

@@ -14,9 +14,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
-	"github.com/reprosign/reprosign/internal/pure/yamlguard"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
+	"github.com/reprosign/reprosign/internal/format/yamlguard"
 	"github.com/reprosign/reprosign/internal/source/archive"
 )
 
@@ -70,7 +69,7 @@ func Parse(data []byte) (attest.Recipe, error) {
 	}
 	var d document
 	if err := json.Unmarshal(data, &d, json.RejectUnknownMembers(true)); err != nil {
-		return attest.Recipe{}, jsonerror.Plain(err)
+		return attest.Recipe{}, savedtext.PlainJSONError(err)
 	}
 	r := attest.Recipe{Backend: d.Backend, Parameters: d.Parameters}
 	for i, s := range d.Sources {

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/pure/decompress"
-	"github.com/reprosign/reprosign/internal/pure/pep440"
+	"github.com/reprosign/reprosign/internal/format/decompress"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
@@ -137,7 +137,7 @@ func (c *contents) check(name, version string) []Finding {
 			Harmless: true, // many projects commit an empty one for Automake
 		})
 	}
-	if version != "" && statedVersion != "" && !pep440.Equal(statedVersion, version) {
+	if version != "" && statedVersion != "" && !pkgname.SamePythonVersion(statedVersion, version) {
 		found = append(found, versionMismatch(name, statedVersion, version))
 	}
 	return found

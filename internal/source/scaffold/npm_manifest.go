@@ -12,8 +12,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/reprosign/reprosign/internal/pure/jsonerror"
-	"github.com/reprosign/reprosign/internal/pure/savedtext"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // npmPackage is the part of a package.json from which the build file for an npm project is
@@ -51,7 +50,7 @@ func parseNPM(text string) (*npmPackage, error) {
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		return nil, fmt.Errorf("line %d: %w", 1+strings.Count(text[:min(len(text), int(syntax.ByteOffset))], "\n"), syntax.Err)
 	}
-	return p, jsonerror.Plain(err)
+	return p, savedtext.PlainJSONError(err)
 }
 
 func readNPM(t *tree, file string) (*npmPackage, error) {

@@ -4,7 +4,7 @@ import (
 	"regexp"
 
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
@@ -21,5 +21,5 @@ func (s Source) ReviewPackageName(name string) []string {
 	}
 	sample := packaging.Description{Kind: packaging.Deb, Name: name, Version: "1", Architecture: "all", Source: name, SourceVersion: "1"}
 	// The argument true states that the release is built from a Git tag.
-	return repository.PreviewPackages([]repository.PackageFile{{Description: sample, Ending: ".deb"}}, true).Warnings
+	return repodir.PreviewPackages([]repodir.PackageFile{{Description: sample, Ending: ".deb"}}, true).Warnings
 }

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/pure/pep440"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/source/project"
 )
 
@@ -154,7 +154,7 @@ func versionFindings(t *tree) []Finding {
 		stated = group(cmakeVersion, t.code(file))
 		tagged = group(releaseNumber, tagged) // CMake allows only numbers
 	}
-	if stated == "" || pep440.Equal(stated, tagged) {
+	if stated == "" || pkgname.SamePythonVersion(stated, tagged) {
 		return nil
 	}
 	return []Finding{versionMismatch(file, stated, t.Version)}

@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/natsserver"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // Bus is a NATS server and the keys of its parties. Start with the zero value, call
 // [Bus.Enrol] for each party, put the keys into a policy, and then call [Bus.StartBus].
 type Bus struct {
-	NATS  *natsbox.Server
+	NATS  *natsserver.Server
 	URL   string
 	Seeds map[bus.Identity]string // the path of each party's seed file
 
@@ -57,9 +57,9 @@ func ServerConfig(t testing.TB, p *policy.Policy) string {
 
 // NATS starts a NATS server for this test, which ends with the test. config is the text of a
 // NATS configuration file. The server uses a free local port and a temporary directory.
-func NATS(t testing.TB, config string) *natsbox.Server {
+func NATS(t testing.TB, config string) *natsserver.Server {
 	t.Helper()
-	nats, err := natsbox.Start(t.Context(), config, natsbox.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
+	nats, err := natsserver.Start(t.Context(), config, natsserver.Options{Dir: t.TempDir(), Listen: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatalf("starting NATS for the test: %v", err)
 	}

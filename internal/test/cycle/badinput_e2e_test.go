@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -112,7 +112,7 @@ func badVotes(t *testing.T, h *harness.Installation, release attest.Digest, b ha
 
 func TestE2EBadInputIsRejectedWithAReasonAndTouchesNothingElse(t *testing.T) {
 	t.Parallel()
-	postgres := boxtest.Postgres(t)
+	postgres := postgrestest.Postgres(t)
 	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "house"))
 	dsn := postgres.DSN("house", "postgres")
 	testkit.Check(t, harness.Migrate(dsn))

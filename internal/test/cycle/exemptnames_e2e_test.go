@@ -12,8 +12,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -44,11 +44,11 @@ func TestE2EOneApprovalExemptsEachNextKernelButNoWithdrawnOne(t *testing.T) {
 	now := attest.At(time.Now())
 	until := now.Add(time.Hour).String()
 
-	_, err := admins.ExemptNames(t.Context(), admin.Names{File: saved(t, []byte("linux\npython-*\n"))}, until, "differs", admins.keys)
+	_, err := admins.ExemptNames(t.Context(), statement.Names{File: saved(t, []byte("linux\npython-*\n"))}, until, "differs", admins.keys)
 	if err == nil || !strings.Contains(err.Error(), "line 2") {
 		t.Errorf("a pattern in the list gives %v", err)
 	}
-	first, err := admins.ExemptNames(t.Context(), admin.Names{File: saved(t, longestList())}, until, "differs", admins.keys[:1])
+	first, err := admins.ExemptNames(t.Context(), statement.Names{File: saved(t, longestList())}, until, "differs", admins.keys[:1])
 	testkit.Check(t, err)
 	wantRefused(t, h, bus.WithdrawRequest{Approval: first.Envelope}, bus.KindDenied, "too few admins")
 	long, _, err := admins.Exempt(t.Context(), []string{savedEncoded(t, first.Envelope.Encode)}, "", "", admins.keys[1:])
@@ -60,7 +60,7 @@ func TestE2EOneApprovalExemptsEachNextKernelButNoWithdrawnOne(t *testing.T) {
 	withdrawAndSettle(t, h, fileWithdrawal(t, attest.SHA256([]byte(kernel("3").Content)), h.Admins[0]))
 	a.AwaitIndex(t, a.RequestIndex(t, harness.WriteIndex(2, kernel("3"))), bus.IndexRefused)
 
-	resting, err := admins.RestsOn(t.Context(), admin.Reliance{Keys: []string{h.Admins[0].Name()}})
+	resting, err := admins.RestsOn(t.Context(), statement.Reliance{Keys: []string{h.Admins[0].Name()}})
 	testkit.Check(t, err)
 	if !slices.ContainsFunc(resting, func(item bus.Item) bool { return item.ID == long.Envelope.Digest() }) {
 		t.Errorf("the exemption is not among what rests on the admin: %+v", resting)
@@ -70,7 +70,7 @@ func TestE2EOneApprovalExemptsEachNextKernelButNoWithdrawnOne(t *testing.T) {
 	}
 
 	// A newer approval counts, even in the same second. Clients need it beside the one that it shortens.
-	short, err := admins.ExemptNames(t.Context(), admin.Names{Packages: []string{"linux"}}, now.Add(30*time.Minute).String(), "soon", admins.keys)
+	short, err := admins.ExemptNames(t.Context(), statement.Names{Packages: []string{"linux"}}, now.Add(30*time.Minute).String(), "soon", admins.keys)
 	testkit.Check(t, err)
 	h.WantLogged(t, short.Envelope.Digest())
 	wantRefused(t, h, bus.WithdrawRequest{Approval: long.Envelope}, bus.KindConflict, "exempts the package linux")

@@ -15,7 +15,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -52,7 +52,7 @@ func saveLinkKey(t *testing.T, h *harness.Installation, path string) {
 }
 
 func TestLongReproThresholdAcceptsOnlyWhatAQuorumBuilt(t *testing.T) {
-	root := boxtest.DebianRoot(t, "forky", "repro-threshold")
+	root := postgrestest.DebianRoot(t, "forky", "repro-threshold")
 	agreed := packHello(t, filepath.Join(root, "agreed.deb"))
 	packHello(t, filepath.Join(root, "other.deb"))
 	h := harness.Start(t, harness.Options{Rebuilders: 3, Threshold: 2, Change: func(p *policy.Policy) { p.LinkKey = harness.LinkKey(t).VerifierKey }})

@@ -7,16 +7,16 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // replaceDatabase ends all sessions of a database and runs statements on it
 // while nobody has one.
-func replaceDatabase(t *testing.T, p *box.Postgres, statements ...string) {
+func replaceDatabase(t *testing.T, p *postgres.Postgres, statements ...string) {
 	t.Helper()
 	script := append([]string{
 		"ALTER DATABASE house ALLOW_CONNECTIONS false",
@@ -33,7 +33,7 @@ func replaceDatabase(t *testing.T, p *box.Postgres, statements ...string) {
 // others have seen.
 func TestE2EALogWhoseNewestEntriesAreLostIsEndedInPublicAndTheNextOneSigns(t *testing.T) {
 	t.Parallel()
-	postgres := boxtest.Postgres(t)
+	postgres := postgrestest.Postgres(t)
 	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "house"))
 	dsn := postgres.DSN("house", "postgres")
 	testkit.Check(t, harness.Migrate(dsn))

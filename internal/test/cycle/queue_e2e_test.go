@@ -16,13 +16,13 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
-	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/release/backlog"
 	"github.com/reprosign/reprosign/internal/release/submit"
-	"github.com/reprosign/reprosign/internal/status/backlog"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/rebuilder"
@@ -273,7 +273,7 @@ func TestE2ETheWithdrawalOfAQueuedRequestIsLoggedAndNothingIsBuilt(t *testing.T)
 	ids, _ := h.SubmitSeveral(t, window+3)
 	c := newAdminClient(t, h)
 	for i, name := range []string{ids[window].String(), "hello=4.0", ids[window+2].Short()} {
-		q := admin.Withdrawal{Role: attest.RoleAdmin, Key: c.keys[0], Reason: "wrong source"}
+		q := statement.Withdrawal{Role: attest.RoleAdmin, Key: c.keys[0], Reason: "wrong source"}
 		testkit.Check(t, q.SetTarget(name))
 		w, err := c.Withdraw(t.Context(), q)
 		testkit.Check(t, err)

@@ -18,16 +18,16 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/status/search"
+	"github.com/reprosign/reprosign/internal/release/search"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // adminClient acts for the admins of an installation.
 type adminClient struct {
-	admin.Client
+	statement.Client
 
 	keys     []string // files
 	warnings []string
@@ -36,7 +36,7 @@ type adminClient struct {
 func newAdminClient(t *testing.T, h *harness.Installation) *adminClient {
 	t.Helper()
 	c := &adminClient{}
-	c.Client = admin.Client{
+	c.Client = statement.Client{
 		Connect: func(context.Context) (*bus.Conn, error) {
 			return h.Connect(t, bus.Identity{Role: bus.RolePublisher, Name: h.Publisher.Name()}), nil
 		},
@@ -68,9 +68,9 @@ func savedEncoded(t *testing.T, encode func() ([]byte, error)) string {
 	return saved(t, data)
 }
 
-func (c *adminClient) withdraw(t *testing.T, arg string) (*admin.Withdrawn, error) {
+func (c *adminClient) withdraw(t *testing.T, arg string) (*statement.Withdrawn, error) {
 	t.Helper()
-	q := admin.Withdrawal{Role: attest.RoleAdmin, Key: c.keys[0], Reason: "named as " + attest.SHA256([]byte(arg)).Short()}
+	q := statement.Withdrawal{Role: attest.RoleAdmin, Key: c.keys[0], Reason: "named as " + attest.SHA256([]byte(arg)).Short()}
 	testkit.Check(t, q.SetTarget(arg))
 	return c.Withdraw(t.Context(), q)
 }
@@ -78,10 +78,10 @@ func (c *adminClient) withdraw(t *testing.T, arg string) (*admin.Withdrawn, erro
 // wantResting checks the list for keys, which are separated by spaces.
 func (c *adminClient) wantResting(t *testing.T, keys string, since int64, want ...attest.Digest) {
 	t.Helper()
-	items, err := c.RestsOn(t.Context(), admin.Reliance{Keys: strings.Fields(keys), SinceEntry: since})
+	items, err := c.RestsOn(t.Context(), statement.Reliance{Keys: strings.Fields(keys), SinceEntry: since})
 	testkit.Check(t, err)
 	unexpected := func(item bus.Item) bool {
-		id, _ := admin.WithdrawAs(item)
+		id, _ := statement.WithdrawAs(item)
 		return !slices.Contains(want, id)
 	}
 	if len(items) != len(want) || slices.ContainsFunc(items, unexpected) {
@@ -189,7 +189,7 @@ func TestE2EAllThatRestsOnAKeyIsListedUntilAnAdminWithdrawsIt(t *testing.T) {
 		c.wantResting(t, keys, 0, want...)
 	}
 	c.wantResting(t, a.Publisher.Name(), report.LogIndex, open)
-	if items, err := c.RestsOn(t.Context(), admin.Reliance{Keys: []string{"nobody"}}); err == nil {
+	if items, err := c.RestsOn(t.Context(), statement.Reliance{Keys: []string{"nobody"}}); err == nil {
 		t.Errorf("an unknown key has the list %v", items)
 	}
 

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -73,7 +73,7 @@ func (r *unbuiltRepository) adopt(e *attest.Envelope) {
 // wantFiles checks which files without a decision rest on a key. Each is given as its state and its name.
 func (r *unbuiltRepository) wantFiles(key string, since int64, want ...string) {
 	r.t.Helper()
-	items, err := r.admins.RestsOn(r.t.Context(), admin.Reliance{Keys: []string{key}, SinceEntry: since})
+	items, err := r.admins.RestsOn(r.t.Context(), statement.Reliance{Keys: []string{key}, SinceEntry: since})
 	testkit.Check(r.t, err)
 	var got, titled []string
 	for _, item := range items {

@@ -14,9 +14,9 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repo/publish"
 	"github.com/reprosign/reprosign/internal/repo/rollback"
@@ -85,7 +85,7 @@ func (v *twoIndexes) publish(t *testing.T, p publish.Publication) {
 func (v *twoIndexes) rollBack(t *testing.T, q rollback.Options, whenAsked func()) (questions int) {
 	t.Helper()
 	record := func(format string, args ...any) { v.printed = append(v.printed, fmt.Sprintf(format, args...)) }
-	c := admin.Client{Note: record, Warn: record, Done: record, Hint: record}
+	c := statement.Client{Note: record, Warn: record, Done: record, Hint: record}
 	c.Confirm = func(context.Context, string) (bool, error) {
 		questions++
 		whenAsked()

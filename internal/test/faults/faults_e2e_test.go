@@ -24,9 +24,9 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/key"
@@ -81,7 +81,7 @@ func prepareDeployment(t *testing.T) *deployment {
 	testkit.Check(t, os.Chmod(dir, 0o711))
 	e := &deployment{
 		Installation: &harness.Installation{}, dir: dir, script: []byte(buildScript),
-		units: map[string]*harness.Unit{}, listen: map[string]string{}, hsmURL: "https://" + boxtest.Address(t),
+		units: map[string]*harness.Unit{}, listen: map[string]string{}, hsmURL: "https://" + postgrestest.Address(t),
 	}
 	e.write(t, "build-it", e.script, 0o755)
 	return e
@@ -105,7 +105,7 @@ func (e *deployment) writeSecret(t *testing.T, name string, data []byte) string 
 // program with it as the unit name. It adds the unit to e.victims.
 func (e *deployment) startUnit(t *testing.T, name, program string, settings map[string]any) {
 	t.Helper()
-	e.listen[name] = boxtest.Address(t)
+	e.listen[name] = postgrestest.Address(t)
 	settings["listen"] = e.listen[name]
 	text, err := toml.Marshal(settings)
 	testkit.Check(t, err)
@@ -224,7 +224,7 @@ func (e *deployment) startParties(t *testing.T) {
 	if e.neighbours != nil {
 		e.neighbours.join(coordinator, seed)
 	} else {
-		listen := boxtest.Address(t)
+		listen := postgrestest.Address(t)
 		e.URL = "nats://" + listen
 		coordinator["state"] = e.mkdir(t, "state", 0o711)
 		coordinator["nats"] = map[string]any{"seed": seed, "listen": listen}

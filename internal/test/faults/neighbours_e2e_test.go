@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -43,13 +43,13 @@ func newDeploymentWithNeighbours(t *testing.T, programs string, anchored bool) *
 	n := &neighbours{}
 	e.neighbours = n
 	e.startHSM(t)
-	n.hsm = newFaultProxy(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(e.hsmURL, "https://")))
+	n.hsm = newFaultProxy(t, "tcp", postgrestest.Address(t), dialer("tcp", strings.TrimPrefix(e.hsmURL, "https://")))
 	e.hsmURL = "https://" + n.hsm.address
 	e.createKeysAndPolicy(t, 2)
 
 	for _, key := range e.Witnesses { // both must cosign; one can be away
 		w := e.StartWitness(t, key)
-		n.witness = newFaultProxy(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(w.URL, "http://")))
+		n.witness = newFaultProxy(t, "tcp", postgrestest.Address(t), dialer("tcp", strings.TrimPrefix(w.URL, "http://")))
 		n.witnesses = append(n.witnesses, map[string]any{"name": w.Name, "url": "http://" + n.witness.address})
 	}
 
@@ -57,7 +57,7 @@ func newDeploymentWithNeighbours(t *testing.T, programs string, anchored bool) *
 		n.startLog(t, e)
 	}
 
-	postgres := boxtest.Postgres(t)
+	postgres := postgrestest.Postgres(t)
 	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "reprosign"))
 	dsn := postgres.DSN("reprosign", "postgres")
 	testkit.Check(t, harness.Migrate(dsn))
@@ -73,11 +73,11 @@ func newDeploymentWithNeighbours(t *testing.T, programs string, anchored bool) *
 	t.Cleanup(e.Reader.Close)
 
 	e.Dir = e.mkdir(t, "streams", 0o700)
-	e.StartNATS(t, boxtest.Address(t), &e.Policy)
+	e.StartNATS(t, postgrestest.Address(t), &e.Policy)
 	if t.Failed() {
 		t.FailNow()
 	}
-	n.bus = newFaultProxy(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(e.URL, "nats://")))
+	n.bus = newFaultProxy(t, "tcp", postgrestest.Address(t), dialer("tcp", strings.TrimPrefix(e.URL, "nats://")))
 	n.url = "nats://" + n.bus.address
 	e.URL = n.url
 	e.startParties(t)
@@ -88,7 +88,7 @@ func newDeploymentWithNeighbours(t *testing.T, programs string, anchored bool) *
 func (n *neighbours) startLog(t *testing.T, e *deployment) {
 	t.Helper()
 	rekor := harness.NewRekor(t, harness.RekorDurable)
-	n.log = newFaultProxy(t, "tcp", boxtest.Address(t), dialer("tcp", strings.TrimPrefix(rekor.URL, "http://")))
+	n.log = newFaultProxy(t, "tcp", postgrestest.Address(t), dialer("tcp", strings.TrimPrefix(rekor.URL, "http://")))
 	der, err := x509.MarshalPKIXPublicKey(rekor.Key.Public())
 	testkit.Check(t, err)
 	key := e.write(t, "rekor.pem", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), 0o644)

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -88,7 +88,7 @@ func TestE2ENothingIsLostWhenTheBusRestarts(t *testing.T) {
 
 func TestE2ENothingIsLostWhenTheDatabaseCrashes(t *testing.T) {
 	t.Parallel()
-	postgres := boxtest.Postgres(t)
+	postgres := postgrestest.Postgres(t)
 	testkit.Check(t, postgres.EnsureDatabase(t.Context(), "house"))
 	dsn := postgres.DSN("house", "postgres")
 	testkit.Check(t, harness.Migrate(dsn))

@@ -14,8 +14,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -38,7 +38,7 @@ func (e *deployment) startSpare(t *testing.T, of string, neighbours map[string]*
 	}}
 	text := strings.ReplaceAll(string(testkit.Must(os.ReadFile(e.path(of+".toml")))), of+"-state", name+"-state")
 	for neighbour, shared := range neighbours {
-		address := boxtest.Address(t)
+		address := postgrestest.Address(t)
 		if shared.network == "unix" { // settings name the directory
 			address = filepath.Join(e.mkdir(t, "spare-"+neighbour, 0o700), filepath.Base(shared.address))
 			text = strings.ReplaceAll(text, filepath.Dir(shared.address), filepath.Dir(address))

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -35,8 +35,8 @@ release 1.1
 release 1.2
 reprosign withdraw packages/*_1.1_all.deb --reason backdoor --as admin --by example --key $KEY
 publish 1.2`)
-	notices := func() repoevidence.Notices {
-		return testkit.Must(repoevidence.ParseNotices([]byte(run("cat apt/reprosign/stable/notices.json"))))
+	notices := func() evidencelayout.Notices {
+		return testkit.Must(evidencelayout.ParseNotices([]byte(run("cat apt/reprosign/stable/notices.json"))))
 	}
 	withdrawal := notices().Withdrawals[0].Statement.Digest()
 	m.Interrupt(t)
@@ -91,7 +91,7 @@ reprosign restore nightly.age -i identity.txt --dir $D`)
 	run("reprosign publish apt")
 	harness.Expect(t, run("refused publish 1.1"), "it was withdrawn by example")
 	harness.Expect(t, run("reprosign status packages/*_1.1_all.deb 2>&1 || true"), "backdoor")
-	notices := testkit.Must(repoevidence.ParseNotices([]byte(run("cat apt/reprosign/stable/notices.json"))))
+	notices := testkit.Must(evidencelayout.ParseNotices([]byte(run("cat apt/reprosign/stable/notices.json"))))
 	if len(notices.Withdrawals) != 1 {
 		t.Errorf("the repository serves %d withdrawals, want the one that is not lifted", len(notices.Withdrawals))
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -133,8 +133,8 @@ func buildRelationPackages(t *testing.T, w harness.Workspace) []string {
 
 func writeUnsignedRepository(t *testing.T, dir string, packages []string) {
 	t.Helper()
-	r := testkit.Must(repository.Open(dir, policy.IndexRPM, repository.Repodata))
-	r.SetField(testkit.Must(repository.ParseKeep("all")))
+	r := testkit.Must(repodir.Open(dir, policy.IndexRPM, repodir.Repodata))
+	r.SetField(testkit.Must(repodir.ParseKeep("all")))
 	for _, file := range packages {
 		testkit.Check(t, r.Add(file))
 	}

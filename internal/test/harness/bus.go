@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
+	"github.com/reprosign/reprosign/internal/admin/natsserver"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 )
 
@@ -16,7 +16,7 @@ import (
 // that gives no valid configuration is fatal.
 func (h *Installation) StartNATS(t *testing.T, listen string, p *policy.Policy) {
 	t.Helper()
-	nats, err := natsbox.Start(context.Background(), bustest.ServerConfig(t, p), natsbox.Options{Dir: h.Dir, Listen: listen})
+	nats, err := natsserver.Start(context.Background(), bustest.ServerConfig(t, p), natsserver.Options{Dir: h.Dir, Listen: listen})
 	if err != nil {
 		t.Error(err)
 		return

@@ -21,8 +21,8 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -135,7 +135,7 @@ func Start(t *testing.T, o Options) *Installation {
 	}
 
 	h.openDatabase(t)
-	h.StartNATS(t, boxtest.Address(t), &h.Policy)
+	h.StartNATS(t, postgrestest.Address(t), &h.Policy)
 	if t.Failed() {
 		t.FailNow()
 	}

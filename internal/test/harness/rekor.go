@@ -18,7 +18,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -58,7 +58,7 @@ func NewRekor(t *testing.T, o RekorOptions) *Rekor {
 	files := httptest.NewServer(http.FileServer(http.Dir(r.path("log"))))
 	t.Cleanup(files.Close)
 	r.Tiles = files.URL
-	address := boxtest.Address(t)
+	address := postgrestest.Address(t)
 	r.URL = "http://" + address
 	r.Start(t, address, o)
 	t.Cleanup(r.stop)
@@ -72,9 +72,9 @@ func (r *Rekor) Start(t *testing.T, address string, o RekorOptions) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(address)
 	testkit.Check(t, err)
-	_, grpc, err := net.SplitHostPort(boxtest.Address(t))
+	_, grpc, err := net.SplitHostPort(postgrestest.Address(t))
 	testkit.Check(t, err)
-	_, metrics, err := net.SplitHostPort(boxtest.Address(t))
+	_, metrics, err := net.SplitHostPort(postgrestest.Address(t))
 	testkit.Check(t, err)
 	log, err := os.OpenFile(r.path("server.log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	testkit.Check(t, err)

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -23,7 +23,7 @@ const ReleasedDatabase = "reprosign"
 
 // RestoreDatabase loads the file database.sql.gz of the directory recording into a new cluster.
 // It returns the DSN of the database's owner.
-func RestoreDatabase(t *testing.T, recording string, postgres *box.Postgres) (dsn string) {
+func RestoreDatabase(t *testing.T, recording string, postgres *postgres.Postgres) (dsn string) {
 	t.Helper()
 	file, err := os.Open(filepath.Join(recording, "database.sql.gz"))
 	testkit.Check(t, err)
@@ -106,7 +106,7 @@ func (q QuickStart) restoreCluster(t *testing.T, dir string) {
 	testkit.Check(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(elsewhere) })
 
-	postgres, err := box.StartPostgres(t.Context(), box.PostgresOptions{Dir: elsewhere})
+	postgres, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Dir: elsewhere})
 	testkit.Check(t, err)
 	RestoreDatabase(t, q.dir, postgres)
 	testkit.Check(t, postgres.Stop())

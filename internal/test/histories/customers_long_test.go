@@ -19,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -134,7 +134,7 @@ func (c *customers) wantListedFilesToExist(*oracle, step, int) {
 		for _, e := range c.readServed(index) {
 			content, err := os.ReadFile(c.path(c.rootOf(index), e.File))
 			testkit.Check(c.t, err)
-			if attest.SHA256(content) != repository.ServedSHA256(e) {
+			if attest.SHA256(content) != repodir.ServedSHA256(e) {
 				c.t.Fatalf("%s lists %s with other content", index, e.File)
 			}
 		}

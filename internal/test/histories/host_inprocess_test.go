@@ -10,9 +10,9 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repo/publish"
 	"github.com/reprosign/reprosign/internal/repo/rollback"
@@ -49,7 +49,7 @@ func (v *vendor) execute(ctx context.Context, busURL string, args []string, out 
 		Trust: evidence.Trust{Policy: v.Envelope, History: v.policies[:len(v.policies)-1]},
 	}
 	c.SetTimeout(testkit.Patience)
-	admins := admin.Client{
+	admins := statement.Client{
 		Connect: connect, Newest: func(context.Context, *bus.Conn) (*policy.Version, error) { return v.Version, nil },
 		Note: out.printf, Warn: out.printf, Done: out.printf,
 		Hint: func(format string, args ...any) { out.printf("hint: "+format, args...) },

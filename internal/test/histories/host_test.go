@@ -21,10 +21,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
-	"github.com/reprosign/reprosign/internal/pure/indexfile"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
+	"github.com/reprosign/reprosign/internal/repo/indexfile"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	if err := os.Setenv("PATH", hostScripts+":"+os.Getenv("PATH")); err != nil {
 		panic(err)
 	}
-	boxtest.Main(m)
+	postgrestest.Main(m)
 }
 
 // host is a bucket or a branch. Clients get its files from [repositoryDir].
@@ -175,7 +175,7 @@ func (h *host) readListing(root, index string, content []byte, pathOf func(repoi
 			x.listed = append(x.listed, r)
 		}
 		content, err := os.ReadFile(filepath.Join(root, e.File))
-		if err != nil || attest.SHA256(content) != repository.ServedSHA256(e) {
+		if err != nil || attest.SHA256(content) != repodir.ServedSHA256(e) {
 			x.damage = fmt.Errorf("%s is missing or has other content", e.File)
 		}
 		return nil

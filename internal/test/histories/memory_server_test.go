@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	repohistory "github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -31,7 +31,7 @@ type memoryServer struct {
 	log         followedLog
 	now         attest.Time
 	indexes     map[string]*memoryIndex
-	releases    map[attest.Digest]offer.Release
+	releases    map[attest.Digest]repohistory.Release
 	withdrawals map[file]*attest.Envelope
 }
 
@@ -40,7 +40,7 @@ type memoryIndex struct {
 	signed *coverage.Listing
 	served []file
 	keep   int // zero until the publisher sets it
-	spans  []offer.Span
+	spans  []repohistory.Span
 }
 
 // followedLog is a log follower that treats all decisions as valid until theft is set, so
@@ -61,7 +61,7 @@ func newMemoryServer(t *testing.T, s settings) *memoryServer {
 	m := &memoryServer{
 		packages: newPackages(t, s), World: w, pinned: w.Envelope, now: evidencetest.Opened,
 		indexes:  map[string]*memoryIndex{stableIndex: {name: stableIndex}, testingIndex: {name: testingIndex}},
-		releases: map[attest.Digest]offer.Release{}, withdrawals: map[file]*attest.Envelope{},
+		releases: map[attest.Digest]repohistory.Release{}, withdrawals: map[file]*attest.Envelope{},
 	}
 	signed := map[file][]byte{}
 	m.served = func(_ string, f file) []byte {
@@ -109,7 +109,7 @@ func (m *memoryServer) decide(files []file) {
 	}.Seal(m.Signer))
 	m.Log.Append(m.t, decision, m.Signer.VerifierKey)
 	for _, f := range files {
-		m.releases[m.digest(f)] = offer.Release{Source: request.Source, Version: request.Version}
+		m.releases[m.digest(f)] = repohistory.Release{Source: request.Source, Version: request.Version}
 	}
 }
 
@@ -210,7 +210,7 @@ func (m *memoryServer) serve(x *memoryIndex, files []file, keep int) outcome {
 		}
 	}
 	for _, e := range m.entriesOf(without(files, x.served)) {
-		x.spans = append(x.spans, offer.Span{File: indexrecord.FileOf(e), Component: indexrecord.ComponentOf(e), Entered: number})
+		x.spans = append(x.spans, repohistory.Span{ListedFile: indexformat.ListedFileOf(e), Component: indexformat.ComponentOf(e), Entered: number})
 	}
 	x.served = files
 	x.keep = keep

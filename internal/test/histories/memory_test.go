@@ -13,10 +13,9 @@ import (
 	"github.com/reprosign/reprosign/attest/deb822"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
-	"github.com/reprosign/reprosign/internal/pure/indexrecord"
-	"github.com/reprosign/reprosign/internal/pure/offer"
+	repohistory "github.com/reprosign/reprosign/internal/repo/history"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -89,11 +88,11 @@ func (d memoryDriver) publish(x *memoryIndex, s step) outcome {
 	keep := cmp.Or(s.keep, x.keep)
 	var fields []deb822.Field
 	if keep > 0 {
-		fields = append(fields, testkit.Must(repository.ParseKeep(strconv.Itoa(keep))))
+		fields = append(fields, testkit.Must(repodir.ParseKeep(strconv.Itoa(keep))))
 	}
 	before := d.entriesOf(without(x.served, s.remove))
 	var staying []file
-	for _, e := range testkit.Must(repository.NotReplacedBy(d.format.name, before, fields, d.store(s.files...))) {
+	for _, e := range testkit.Must(repodir.NotReplacedBy(d.format.name, before, fields, d.store(s.files...))) {
 		staying = append(staying, d.byDigest[e.SHA256])
 	}
 	return d.serve(x, union(staying, s.files), keep)
@@ -121,29 +120,29 @@ func (d memoryDriver) rollBack(x *memoryIndex, s step) outcome {
 	return result
 }
 
-func (d memoryDriver) historyOf(x *memoryIndex) *offer.History {
-	withdrawn := map[attest.Digest]offer.Withdrawal{}
+func (d memoryDriver) historyOf(x *memoryIndex) *repohistory.History {
+	withdrawn := map[attest.Digest]repohistory.Withdrawal{}
 	for f := range d.withdrawals {
-		withdrawn[d.digest(f)] = offer.WithdrawnByAdmin
+		withdrawn[d.digest(f)] = repohistory.WithdrawnByAdmin
 	}
-	return &offer.History{Format: testkit.Must(indexformat.Lookup(d.format.name)), Spans: x.spans, Releases: d.releases, Withdrawn: withdrawn}
+	return &repohistory.History{Format: testkit.Must(indexformat.Lookup(d.format.name)), Spans: x.spans, Releases: d.releases, Withdrawn: withdrawn}
 }
 
-func (d memoryDriver) requestsOf(s step) []offer.Request {
+func (d memoryDriver) requestsOf(s step) []repohistory.Request {
 	if s.release.version != (version{}) {
-		return []offer.Request{{Name: s.release.source, Version: d.format.spell(s.release.version)}}
+		return []repohistory.Request{{Name: s.release.source, Version: d.format.spell(s.release.version)}}
 	}
 	if len(s.files) == 0 {
-		return []offer.Request{{Name: s.release.source}}
+		return []repohistory.Request{{Name: s.release.source}}
 	}
-	var requests []offer.Request
+	var requests []repohistory.Request
 	for _, e := range d.entriesOf(s.files) {
-		requests = append(requests, offer.Request{Name: e.Name, File: new(indexrecord.FileOf(e))})
+		requests = append(requests, repohistory.Request{Name: e.Name, File: new(indexformat.ListedFileOf(e))})
 	}
 	return requests
 }
 
-func (d memoryDriver) filesOf(planned []offer.File) []file {
+func (d memoryDriver) filesOf(planned []repohistory.File) []file {
 	var files []file
 	for _, f := range planned {
 		files = append(files, d.byDigest[f.SHA256])

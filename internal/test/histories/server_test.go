@@ -18,10 +18,10 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -74,7 +74,7 @@ func newServer(t *testing.T, with settings, addIndexes func(p *policy.Policy, ce
 	t.Helper()
 	s := &server{
 		packages:     newPackages(t, with),
-		Installation: &harness.Installation{Dir: t.TempDir(), DSN: boxtest.Database(t, harness.Migrate), Agents: map[string]*bus.Conn{}},
+		Installation: &harness.Installation{Dir: t.TempDir(), DSN: postgrestest.Database(t, harness.Migrate), Agents: map[string]*bus.Conn{}},
 		certificates: map[string]signer.Certificate{},
 	}
 	s.World = evidencetest.New(t, evidencetest.Options{Rebuilders: 2, Epoch: evidencetest.Recently(time.Now()), Change: func(p *policy.Policy) {

@@ -33,10 +33,10 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/natsserver"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
-	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -66,7 +66,7 @@ type benchInstallation struct {
 	*harness.Installation
 
 	dir       string
-	postgres  *box.Postgres
+	postgres  *postgres.Postgres
 	processes map[string]*exec.Cmd
 }
 
@@ -125,7 +125,7 @@ func benchNATS(ctx context.Context, t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := natsbox.Start(ctx, string(text), natsbox.Options{Dir: filepath.Join(dir, "nats"), Listen: "127.0.0.1:0"})
+	n, err := natsserver.Start(ctx, string(text), natsserver.Options{Dir: filepath.Join(dir, "nats"), Listen: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -329,7 +329,7 @@ func newBenchInstallationOf(t *testing.T, format policy.IndexFormat, rebuilders,
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.postgres = boxtest.Postgres(t)
+	h.postgres = postgrestest.Postgres(t)
 	if err := h.postgres.EnsureDatabase(t.Context(), "bench"); err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -63,7 +63,7 @@ func TestBenchEntriesAgainstRekor(t *testing.T) {
 // openOurs starts our log: PostgreSQL and, as a process of its own, sequencer
 // and front.
 func openOurs(t *testing.T) contender {
-	h := &benchInstallation{Installation: &harness.Installation{}, postgres: boxtest.Postgres(t), processes: map[string]*exec.Cmd{}}
+	h := &benchInstallation{Installation: &harness.Installation{}, postgres: postgrestest.Postgres(t), processes: map[string]*exec.Cmd{}}
 	if err := h.postgres.EnsureDatabase(t.Context(), "bench"); err != nil {
 		t.Fatal(err)
 	}

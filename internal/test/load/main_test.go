@@ -6,7 +6,7 @@ package load_test
 import (
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 )
 
-func TestMain(m *testing.M) { boxtest.Main(m) }
+func TestMain(m *testing.M) { postgrestest.Main(m) }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/pure/rpmname"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -28,7 +28,7 @@ func TestE2EOurFamiliesOfArchitecturesHaveTheOrderInWhichDnfPrefersThem(t *testi
 			continue
 		}
 		isNotAccepted := func(architecture string) bool { return !slices.Contains(accepted, architecture) }
-		ours := slices.DeleteFunc(slices.Clone(rpmname.Family(accepted[0])), isNotAccepted)
+		ours := slices.DeleteFunc(slices.Clone(pkgname.RPMFamily(accepted[0])), isNotAccepted)
 		if !slices.Equal(ours, accepted) {
 			t.Errorf("dnf accepts %q, and we expect %q", accepted, ours)
 		}

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/base/proxy/proxytest"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 // randomMachine is a Debian system with a randomly chosen apt configuration. It uses only
@@ -138,7 +138,7 @@ func (m *randomMachine) drawPins(d dice) {
 // drawProxy may give the machine a proxy that works, and a proxy that is down but that another setting overrides.
 func (m *randomMachine) drawProxy(t *testing.T, d dice) {
 	t.Helper()
-	down := "http://" + boxtest.Address(t)
+	down := "http://" + postgrestest.Address(t)
 	switch oneOf(d, "none", "none", "none", "configured", "in the environment", "overridden for the host", "overridden by no_proxy") {
 	case "configured":
 		m.configure(fmt.Sprintf("Acquire::http::Proxy %q;", proxytest.Start(t)))

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/base/proxy/proxytest"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -134,7 +134,7 @@ func (c *pacmanComparison) drawServers() []string {
 		servers = append(servers, c.site.URL+"/"+laggingMirror+"/")
 	}
 	if c.oneIn(3) {
-		servers = append(servers, oneOf(c.dice, "http://"+boxtest.Address(c.t), c.site.URL+"/emptied/$repo/os/$arch"))
+		servers = append(servers, oneOf(c.dice, "http://"+postgrestest.Address(c.t), c.site.URL+"/emptied/$repo/os/$arch"))
 	}
 	shuffle(c.dice, servers)
 	return servers
@@ -145,7 +145,7 @@ func (c *pacmanComparison) drawProxy() []string {
 	case "working":
 		return []string{"export http_proxy=" + proxytest.Start(c.t).String()}
 	case "down":
-		return []string{"export no_proxy=127.0.0.1 http_proxy=http://" + boxtest.Address(c.t)}
+		return []string{"export no_proxy=127.0.0.1 http_proxy=http://" + postgrestest.Address(c.t)}
 	}
 	return nil
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 )
 
 // stepsOfComparison is the number of things that happen to each machine.
@@ -127,7 +127,7 @@ func (c *aptComparison) preferLaggingMirror() {
 // overrides it.
 func (c *aptComparison) bypassProxy() {
 	const file, setting = "/etc/apt/apt.conf.d/99proxy", "Acquire::http::Proxy::127.0.0.1"
-	c.runBoth(fmt.Sprintf(`echo '%s "http://%s";' >%s`, setting, boxtest.Address(c.t), file))
+	c.runBoth(fmt.Sprintf(`echo '%s "http://%s";' >%s`, setting, postgrestest.Address(c.t), file))
 	c.apt("update -o " + setting + "=DIRECT")
 	c.apt("full-upgrade -o " + setting + "=DIRECT")
 	c.runBoth("rm " + file)

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -86,7 +86,7 @@ func (w *twins) compareDamaged(trust string, damages []damage, serveEdition func
 func (w *twins) wantUnstoredPolicyRemembered(install string) {
 	w.setDamage(damage{name: "a full state", mounts: "fill_state"})
 	w.wantRefused(install, "cannot store the newest policy")
-	offline := "http_proxy=http://" + boxtest.Address(w.t) + " " + install
+	offline := "http_proxy=http://" + postgrestest.Address(w.t) + " " + install
 	w.wantRefused("! reprosign-verify refresh; rm /var/lib/reprosign-verify/filler; "+offline, "has seen policy")
 }
 

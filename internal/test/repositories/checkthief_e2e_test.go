@@ -20,8 +20,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
-	"github.com/reprosign/reprosign/internal/pure/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -89,7 +89,7 @@ type entry struct {
 func truthful(f *packageFile) entry { return entry{file: f, name: f.name, version: f.version()} }
 
 func evidencePath(file attest.Digest) string {
-	return repoevidence.EvidencePath(evidencetest.Suite, file)
+	return evidencelayout.EvidencePath(evidencetest.Suite, file)
 }
 
 func (x *thief) put(name string, content interface{ Encode() ([]byte, error) }) {
@@ -105,7 +105,7 @@ func (x *thief) policy() *policy.Version {
 func (x *thief) usePolicies(policies ...*attest.Envelope) {
 	x.policies = policies
 	last := len(policies) - 1
-	x.put(repoevidence.TrustPath(evidencetest.Suite), evidence.Trust{Policy: policies[last], History: policies[:last]})
+	x.put(evidencelayout.TrustPath(evidencetest.Suite), evidence.Trust{Policy: policies[last], History: policies[:last]})
 }
 
 // ownPolicy returns a successor of the policies in after, in which the admins and
@@ -128,7 +128,7 @@ func (x *thief) ownPolicy(after ...*attest.Envelope) (sealed *attest.Envelope, r
 
 // serveApproval replaces the repository's notices with a single approval.
 func (x *thief) serveApproval(approval *attest.Envelope) {
-	x.put(repoevidence.NoticesPath(evidencetest.Suite), repoevidence.Notices{Approvals: []*attest.Envelope{approval}})
+	x.put(evidencelayout.NoticesPath(evidencetest.Suite), evidencelayout.Notices{Approvals: []*attest.Envelope{approval}})
 }
 
 // logged appends decision to the thief's log, and returns its Sigstore bundle.

@@ -10,14 +10,14 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 var (
-	trustPath   = repoevidence.TrustPath(evidencetest.Suite)
-	noticesPath = repoevidence.NoticesPath(evidencetest.Suite)
+	trustPath   = evidencelayout.TrustPath(evidencetest.Suite)
+	noticesPath = evidencelayout.NoticesPath(evidencetest.Suite)
 )
 
 // trustScenarios have a trust file or a list of withdrawals that the machine cannot use.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -141,7 +141,7 @@ func (u *unusualTrial) writeUnusualIndex(x *thief, withLure bool) []byte {
 
 // evidenceFiles returns patterns for the files that only the check downloads.
 func (x *thief) evidenceFiles() []string {
-	return []string{trustPath, noticesPath, path.Join(repoevidence.Directory(evidencetest.Suite), "*", "*.json")}
+	return []string{trustPath, noticesPath, path.Join(evidencelayout.Directory(evidencetest.Suite), "*", "*.json")}
 }
 
 // indexFiles returns patterns for the files that the package manager downloads in an update.

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -26,7 +26,7 @@ var usageScenarios = []scenario{
 		if lines := ownLine.FindAllString(printed, -1); len(lines) != 1 || !strings.Contains(lines[0], "2 packages") {
 			c.t.Errorf("want one line about 2 packages:\n%s", printed)
 		}
-		testkit.Check(c.t, os.RemoveAll(c.served(repoevidence.Directory(evidencetest.Suite))))
+		testkit.Check(c.t, os.RemoveAll(c.served(evidencelayout.Directory(evidencetest.Suite))))
 		c.other.listByHand(truthful(c.laterLibc))
 		if printed := c.wantUpgrade(c.laterLibc); ownLine.MatchString(printed) {
 			c.t.Errorf("want no line about another repository:\n%s", printed)

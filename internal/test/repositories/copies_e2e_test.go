@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/publisher/repohook"
+	"github.com/reprosign/reprosign/internal/repo/hook"
 	"github.com/reprosign/reprosign/internal/repo/publish"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -195,11 +195,11 @@ func TestE2ERepoSignTellsWhatLeavesTheDatabase(t *testing.T) {
 	t.Parallel()
 	p, _, sesame, doc := newPacmanPublishing(t)
 	var unlisted, warnings []string
-	hook := repohook.Hook{
+	hook := hook.Hook{
 		Timeout: testkit.Patience, Stdout: t.Output(), Stderr: t.Output(),
 		Warn:     func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) },
 		Unlisted: func(file string) { unlisted = append(unlisted, file) },
-		Signer: &repohook.PublisherSigner{
+		Signer: &hook.PublisherSigner{
 			Connect: func(context.Context) (*publisher.Client, error) { return p.client, nil },
 			Report:  func(*signindex.Result) error { return nil },
 		},

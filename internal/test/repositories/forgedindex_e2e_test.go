@@ -19,7 +19,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/pure/rpmindex"
+	"github.com/reprosign/reprosign/internal/repo/rpmindex"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -111,10 +111,10 @@ func (m *mirrorFixture) checkMissingEvidence(t *testing.T, version string) {
 	const copyEvidence = "/srv/copy-evidence /srv/debmirror"
 	hello, _, err := osfile.Digest(filepath.Join(m.catalogues[version], "hello_"+version+"_amd64.deb"))
 	testkit.Check(t, err)
-	testkit.Check(t, os.Remove(filepath.Join(m.vendor.Dir, "www", repoevidence.EvidencePath("stable", hello))))
+	testkit.Check(t, os.Remove(filepath.Join(m.vendor.Dir, "www", evidencelayout.EvidencePath("stable", hello))))
 	m.machine.Run(t, copyEvidence)
 
-	testkit.Check(t, os.Remove(filepath.Join(m.vendor.Dir, "www", repoevidence.NoticesPath("stable"))))
+	testkit.Check(t, os.Remove(filepath.Join(m.vendor.Dir, "www", evidencelayout.NoticesPath("stable"))))
 	if err := m.machine.Command(copyEvidence).Run(); err == nil {
 		t.Error("the script succeeds without the withdrawals")
 	}

@@ -23,9 +23,9 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -211,7 +211,7 @@ func TestE2EADecisionThatIsNeverSignedDoesNotTakeTheNextDate(t *testing.T) {
 	t.Parallel()
 	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	hello, world := buildDeb(t, "hello", "1"), buildDeb(t, "world", "1")
-	r, err := repository.Open(p.dir, policy.IndexApt, "stable")
+	r, err := repodir.Open(p.dir, policy.IndexApt, "stable")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,7 +229,7 @@ func TestE2EADecisionThatIsNeverSignedDoesNotTakeTheNextDate(t *testing.T) {
 func TestE2EPublishKnowsTheSignersRefusalOfADate(t *testing.T) {
 	t.Parallel()
 	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
-	other, err := repository.Open(t.TempDir(), policy.IndexApt, "stable")
+	other, err := repodir.Open(t.TempDir(), policy.IndexApt, "stable")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -255,7 +255,7 @@ func TestE2EPublishKnowsTheSignersRefusalOfADate(t *testing.T) {
 func TestE2EPublishWaitsForAnotherOne(t *testing.T) {
 	t.Parallel()
 	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
-	other, err := repository.Open(p.dir, policy.IndexApt, "stable")
+	other, err := repodir.Open(p.dir, policy.IndexApt, "stable")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/monitor"
@@ -88,7 +88,7 @@ func TestE2EAReleaseHasOneEvidenceWithAllItsSignatures(t *testing.T) {
 
 	for _, file := range []string{shortDeb, shortRPM} {
 		digest := attest.SHA256(v.read("1.0/" + file))
-		wantShortSigned(t, "the repository's evidence of "+file, v.read("www/"+repoevidence.EvidencePath("stable", digest)))
+		wantShortSigned(t, "the repository's evidence of "+file, v.read("www/"+evidencelayout.EvidencePath("stable", digest)))
 		wantShortSigned(t, "the dashboard's evidence of "+file, []byte(v.Page(t, "/api/v1/artifacts/"+digest.String()+"/evidence")))
 	}
 	for _, dir := range []string{"dist/", "kept/"} {
@@ -117,7 +117,7 @@ func TestE2EDirectoriesAndRepositoriesWithReducedEvidenceAreVerifiedAndContinued
 	v.shell(failure.OK, "reprosign wait 1.0/* --out dist --evidence kept && reprosign publish www dist/*.deb --keep=all")
 	reduced, whole := v.splitEvidence("dist")
 	v.splitEvidence("kept")
-	v.reduceEvidence("www/" + repoevidence.EvidencePath("stable", attest.SHA256(v.read("1.0/"+shortDeb))))
+	v.reduceEvidence("www/" + evidencelayout.EvidencePath("stable", attest.SHA256(v.read("1.0/"+shortDeb))))
 	v.shell(failure.OK, "reprosign verify --dir dist")
 	v.shell(failure.OK, "reprosign attach dist/"+shortRPM+" --out found.rpm")
 	v.shell(failure.OK, "reprosign attach dist/"+shortRPM+" dist/"+reduced+" --out named.rpm && cmp found.rpm named.rpm")
@@ -127,7 +127,7 @@ func TestE2EDirectoriesAndRepositoriesWithReducedEvidenceAreVerifiedAndContinued
 	v.shell(failure.OK, "reprosign verify --dir dist --suite stable --version 1.0-1")
 	v.shell(failure.OK, "reprosign publish www dist/*.deb dist/*.rpm --suite stable --keep=all")
 	v.wantFromDnf("1.0")
-	wantShortSigned(t, "the repository's evidence", v.read("www/"+repoevidence.EvidencePath("stable", attest.SHA256(v.read("1.0/"+shortRPM)))))
+	wantShortSigned(t, "the repository's evidence", v.read("www/"+evidencelayout.EvidencePath("stable", attest.SHA256(v.read("1.0/"+shortRPM)))))
 
 	v.shell(failure.OK, "reprosign verify dist/"+shortRPM)
 	v.shell(failure.OK, "reprosign verify dist/*.deb dist/*.rpm dist/*.evidence.json")

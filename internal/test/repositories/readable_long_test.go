@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/pure/readable"
+	"github.com/reprosign/reprosign/internal/repo/lint"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -32,7 +32,7 @@ func TestLongDebiansListsHaveNoFault(t *testing.T) {
 	for _, release := range []string{debian12, debian13} {
 		url := strings.TrimSuffix(harness.DebianMirror(t), "/") + "/dists/" + release + "/main/binary-amd64/Packages.xz"
 		list := harness.Succeed(t, t.TempDir(), nil, "sh", "-ec", download, url)
-		report := testkit.Must(readable.InList(strings.NewReader(list)))
+		report := testkit.Must(lint.InList(strings.NewReader(list)))
 		if len(report.Files) < 60_000 {
 			t.Errorf("%s has only %d entries", release, len(report.Files))
 		}

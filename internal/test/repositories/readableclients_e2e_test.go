@@ -11,24 +11,24 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/pure/readable"
+	"github.com/reprosign/reprosign/internal/repo/lint"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
-// clientTrial compares package readable with the clients of one format.
+// clientTrial compares package lint with the clients of one format.
 type clientTrial struct {
 	name     string
 	generate func(dice) string
 	corners  []string // metadata that chance seldom finds
-	check    func(string) []readable.Fault
+	check    func(string) []lint.Fault
 	// pack turns the file metadata into a package and an index. use fails if a client refuses them.
 	pack, use string
 }
 
 var clientTrials = []clientTrial{
 	{
-		name: "deb", generate: generateControl, check: readable.InControl,
+		name: "deb", generate: generateControl, check: lint.InControl,
 		corners: []string{
 			controlWith("Depends", "good >= 1.0"), controlWith("Depends", "a (=1)"), controlWith("Depends", "a (=1), b"),
 			controlWith("Depends", "\n a"), controlWith("Provides", ""), controlWith("Provides", "a (>= 1)"),
@@ -46,7 +46,7 @@ var clientTrials = []clientTrial{
 			dpkg --root="$PWD/root" --log=/dev/null --force-not-root,bad-path,depends,unsafe-io --unpack a.deb`,
 	},
 	{
-		name: "pacman", generate: generatePackageInfo, check: readable.InPackageInfo,
+		name: "pacman", generate: generatePackageInfo, check: lint.InPackageInfo,
 		corners: []string{
 			packageInfoWith("depend = good >= 1.0"), packageInfoWith("depend = good (>= 1.0)"), packageInfoWith("depend = good>=1.0"),
 			packageInfoWith("group = a  b"), packageInfoWith("group = "), packageInfoWith("xdata = a"),
@@ -115,7 +115,7 @@ func (c clientTrial) compare(t *testing.T, seed uint64, generated int, systems .
 		texts = append(texts, c.generate(d))
 	}
 	// This machine has only one version of each client.
-	isTried := func(f readable.Fault) bool { return len(systems) > 0 || !strings.Contains(f.Client, " ") }
+	isTried := func(f lint.Fault) bool { return len(systems) > 0 || !strings.Contains(f.Client, " ") }
 	for i, refusal := range c.askClients(t, texts, systems) {
 		faults := c.check(texts[i])
 		if refusal != "" && len(faults) == 0 {

@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -95,7 +95,7 @@ func (v branchVendor) wantServed(versions string) {
 	for _, index := range []string{"dists/stable/Release", "repodata/repomd.xml"} {
 		testkit.Check(v.t, testkit.Must(signindex.Read(v.in("www/"+index))).Packages(func(e repoindex.Entry) error {
 			digest, _, err := osfile.Digest(v.in("www/" + e.File))
-			if digest != repository.ServedSHA256(e) {
+			if digest != repodir.ServedSHA256(e) {
 				v.t.Errorf("the host's %s is not the listed file", e.File)
 			}
 			return err

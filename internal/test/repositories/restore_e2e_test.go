@@ -20,8 +20,8 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -115,7 +115,7 @@ func TestE2EPacmanGetsADatabaseFromAnotherDirectoryAtOnce(t *testing.T) {
 	first, second, third := l.rebuilt("hello", 1), l.rebuilt("hello", 2), l.rebuilt("hello", 3)
 
 	// When runs follow each other quickly, their dates get a few seconds ahead of the clock.
-	r := testkit.Must(repository.Open(l.in("www"), policy.IndexPacman, "main"))
+	r := testkit.Must(repodir.Open(l.in("www"), policy.IndexPacman, "main"))
 	testkit.Must(r.Write(r.NextDate(time.Now().Add(4*time.Second)), 0))
 	testkit.Check(t, r.Publish(), r.Close())
 	l.sh("reprosign publish www " + first.path + "; cp -a www outdated")

@@ -24,7 +24,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/publisher/repohook"
+	"github.com/reprosign/reprosign/internal/repo/hook"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -224,7 +224,7 @@ var pacmanTools = map[string]func(t *testing.T, k *keyChange, w *harness.Workspa
 		for _, file := range add {
 			w.Run(t, 0, "cp", file, file+".sig", k.dir)
 		}
-		hook := repohook.Hook{Timeout: testkit.Patience, Stdout: t.Output(), Stderr: t.Output(), Warn: t.Logf, Signer: &repohook.PublisherSigner{
+		hook := hook.Hook{Timeout: testkit.Patience, Stdout: t.Output(), Stderr: t.Output(), Warn: t.Logf, Signer: &hook.PublisherSigner{
 			Connect: func(context.Context) (*publisher.Client, error) { return k.client, nil },
 			Report:  func(*signindex.Result) error { return nil },
 		}}

@@ -12,9 +12,9 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/format/repository"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -45,7 +45,7 @@ func TestLongPublishNamesWhatDnfWouldMakeOfAnRPM(t *testing.T) {
 // listUnchecked has an index with one file signed, as a publisher did that checked no dependencies.
 func (v *mixedVendor) listUnchecked(file string) {
 	v.t.Helper()
-	r := testkit.Must(repository.Open(v.in("www"), policy.IndexRPM, repository.Repodata))
+	r := testkit.Must(repodir.Open(v.in("www"), policy.IndexRPM, repodir.Repodata))
 	testkit.Check(v.t, r.Add(v.in(file)))
 	testkit.Must(r.Write(time.Now(), 0))
 	testkit.Check(v.t, r.Publish(), r.Close())

@@ -15,8 +15,8 @@ import (
 
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
-	"github.com/reprosign/reprosign/internal/pure/readable"
-	"github.com/reprosign/reprosign/internal/pure/rpmindex"
+	"github.com/reprosign/reprosign/internal/repo/lint"
+	"github.com/reprosign/reprosign/internal/repo/rpmindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -41,9 +41,9 @@ func packWith(name, kind string, relations ...rpmtest.Relation) []byte {
 	return rpmtest.Pack(rpmtest.Package{Name: name, Version: "1", Relations: map[string][]rpmtest.Relation{kind: relations}})
 }
 
-func checkRPM(content []byte) (faults, doubts []readable.Fault) {
+func checkRPM(content []byte) (faults, doubts []lint.Fault) {
 	p := testkit.Must(rpmfile.Describe(bytes.NewReader(content)))
-	return readable.InRPM(&p)
+	return lint.InRPM(&p)
 }
 
 // runIn runs a script in a Debian system, or on this machine if system is empty.
@@ -121,7 +121,7 @@ func compareWithRpmbuild(t *testing.T, system string, seed uint64, generated int
 	t.Helper()
 	d := dice{rand.New(rand.NewPCG(seed, 0))}
 	var lines []specLine
-	var findings []readable.Fault // one for each line; empty if the line passes
+	var findings []lint.Fault // one for each line; empty if the line passes
 	for len(lines) < generated {
 		line := generateSpecLine(d)
 		stored, ok := oneOf[rpmTool](d, storeAsNFPM, storeAsTauri)(line.text)
@@ -130,7 +130,7 @@ func compareWithRpmbuild(t *testing.T, system string, seed uint64, generated int
 		}
 		// nfpm forgets the blanks around an operator, so the header's text can differ from the author's.
 		line.text = stored.Name + " " + stored.Operator + " " + stored.Version
-		var finding readable.Fault
+		var finding lint.Fault
 		if found := slices.Concat(checkRPM(packWith("app", line.kind, stored))); found != nil {
 			finding = found[0]
 			line.text = finding.Value
@@ -139,7 +139,7 @@ func compareWithRpmbuild(t *testing.T, system string, seed uint64, generated int
 		findings = append(findings, finding)
 		if finding.Spelling != "" {
 			lines = append(lines, specLine{line.kind, finding.Spelling})
-			findings = append(findings, readable.Fault{})
+			findings = append(findings, lint.Fault{})
 		}
 	}
 	for i, built := range askRpmbuild(t, system, lines) {
@@ -149,7 +149,7 @@ func compareWithRpmbuild(t *testing.T, system string, seed uint64, generated int
 
 // compareWithBuilt compares the finding about line with the rpm that rpmbuild has made of it, which is nil
 // if rpmbuild has rejected the line.
-func compareWithBuilt(t *testing.T, line specLine, finding readable.Fault, built []byte) {
+func compareWithBuilt(t *testing.T, line specLine, finding lint.Fault, built []byte) {
 	t.Helper()
 	isFault := finding.Client != "" && finding.Doubt == ""
 	if built == nil {
@@ -175,7 +175,7 @@ var unparsedName = regexp.MustCompile(`\A(/[^<=>|,]*|[\w.+-]*\(.*\)) *\z`)
 
 // someRpmbuildMayWrite reports whether a line that this rpmbuild rejects may be in the header of a package
 // from another version, from other settings, or from another part of a spec.
-func someRpmbuildMayWrite(line specLine, finding readable.Fault) bool {
+func someRpmbuildMayWrite(line specLine, finding lint.Fault) bool {
 	if finding.Doubt == "" {
 		return unparsedName.MatchString(line.text)
 	}

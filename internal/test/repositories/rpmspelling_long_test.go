@@ -13,7 +13,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/rpmtest"
-	"github.com/reprosign/reprosign/internal/pure/readable"
+	"github.com/reprosign/reprosign/internal/repo/lint"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -110,7 +110,7 @@ type attempt struct {
 	intention
 
 	stored         rpmtest.Relation
-	faults, doubts []readable.Fault
+	faults, doubts []lint.Fault
 }
 
 // followAdvice returns the attempts of an author who takes each advice, until the check finds nothing.

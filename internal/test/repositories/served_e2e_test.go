@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/verify"
 	"github.com/reprosign/reprosign/internal/format/evidencefile"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -101,12 +101,12 @@ func (s *servedSuite) sign(want error, names ...string) attest.Digest {
 }
 
 func (s *servedSuite) pathOf(file attest.Digest) string {
-	return filepath.Join(s.dir, repoevidence.EvidencePath("stable", file))
+	return filepath.Join(s.dir, evidencelayout.EvidencePath("stable", file))
 }
 
 func (s *servedSuite) trust() evidence.Trust {
 	s.t.Helper()
-	trust, err := verify.ReadTrust(filepath.Join(s.dir, repoevidence.TrustPath("stable")))
+	trust, err := verify.ReadTrust(filepath.Join(s.dir, evidencelayout.TrustPath("stable")))
 	testkit.Check(s.t, err)
 	return trust
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/repo/publish"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -60,7 +60,7 @@ func TestLongAnIndexWaitsForTheEvidenceOfItsPackages(t *testing.T) {
 
 	s.Device.Recover()
 	s.await(release, "signed")
-	other := testkit.Must(durable.TryLock(filepath.Join(s.dir, repoevidence.Directory("stable")), durable.Directory))
+	other := testkit.Must(durable.TryLock(filepath.Join(s.dir, evidencelayout.Directory("stable")), durable.Directory))
 	waited := errors.New("the run did not wait for the other hook")
 	s.onWait = func(reason string) {
 		if strings.Contains(reason, "another process") {

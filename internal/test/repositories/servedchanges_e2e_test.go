@@ -14,8 +14,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/repo/publish"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -60,11 +60,11 @@ func (s *servedSuite) approve(a attest.Approval) {
 }
 
 // wantWithdrawn lets a client read the notices, and asks it about a package.
-func (s *servedSuite) wantWithdrawn(client *repoevidence.Known, name string, want bool) {
+func (s *servedSuite) wantWithdrawn(client *evidencelayout.Known, name string, want bool) {
 	s.t.Helper()
-	data, err := os.ReadFile(filepath.Join(s.dir, repoevidence.NoticesPath("stable")))
+	data, err := os.ReadFile(filepath.Join(s.dir, evidencelayout.NoticesPath("stable")))
 	testkit.Check(s.t, err)
-	client.Learn(testkit.Must(repoevidence.ParseNotices(data)), testkit.Must(s.trust().Chain()))
+	client.Learn(testkit.Must(evidencelayout.ParseNotices(data)), testkit.Must(s.trust().Chain()))
 	if _, got := client.Withdrawal(sumOfPackage(name), ""); got != want {
 		s.t.Errorf("%s is withdrawn: %v, want %v", name, got, want)
 	}
@@ -80,7 +80,7 @@ func TestE2ENoticesReachTheRepositoryAlthoughItsIndexIsRefused(t *testing.T) {
 	s.sign(nil, "aa")
 	s.wantRelease("aa", first)
 
-	var client repoevidence.Known
+	var client evidencelayout.Known
 	withdrawal := s.withdraw(attest.Withdrawal{Release: first})
 	s.withdraw(attest.Withdrawal{File: sumOfPackage("unbuilt")})
 	s.sign(publisher.ErrRefused, "aa")
@@ -154,7 +154,7 @@ func TestE2EServedEvidenceIsRepairedBeforeTheTrustFileChanges(t *testing.T) {
 	s.wantWarning("")
 
 	// A restore can lose a policy that clients have.
-	path := filepath.Join(s.dir, repoevidence.TrustPath("stable"))
+	path := filepath.Join(s.dir, evidencelayout.TrustPath("stable"))
 	lost := testkit.Must(s.Successor(t, func(*policy.Policy) {}).Encode())
 	testkit.Check(t, os.WriteFile(path, lost, 0o644))
 	s.sign(nil, "stays")
@@ -175,25 +175,25 @@ func TestE2ETheRepositorysWithdrawalsAndLiftsReachTheSignerAgain(t *testing.T) {
 	t.Parallel()
 	s := newServedSuite(t, harness.Options{})
 	s.sign(nil, "aa")
-	serve := func(n repoevidence.Notices) {
-		testkit.Check(t, os.WriteFile(filepath.Join(s.dir, repoevidence.NoticesPath("stable")), testkit.Must(n.Encode()), 0o644))
+	serve := func(n evidencelayout.Notices) {
+		testkit.Check(t, os.WriteFile(filepath.Join(s.dir, evidencelayout.NoticesPath("stable")), testkit.Must(n.Encode()), 0o644))
 	}
 	w := attest.Withdrawal{File: sumOfPackage("aa"), Role: attest.RoleAdmin, By: s.Admins[0].Name(), Reason: "malware", At: attest.At(time.Now())}
 	forged := testkit.Must(w.Seal(evidencetest.Ed25519Key(t, "forger", w.By)))
-	serve(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: forged}}})
+	serve(evidencelayout.Notices{Withdrawals: []evidencelayout.Withdrawal{{Statement: forged}}})
 	s.sign(nil, "aa")
 
 	withdrawal := testkit.Must(w.Seal(s.Admins[0]))
-	serve(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: withdrawal}}})
+	serve(evidencelayout.Notices{Withdrawals: []evidencelayout.Withdrawal{{Statement: withdrawal}}})
 	s.sign(publisher.ErrRefused, "aa")
-	serve(repoevidence.Notices{})
+	serve(evidencelayout.Notices{})
 	s.sign(publisher.ErrRefused, "aa")
 
 	lift := testkit.Must(attest.Approval{Kind: attest.ApprovalLift, Digests: []attest.Digest{withdrawal.Digest()}, Reason: "it is fine", At: w.At}.Seal(s.Admins[0]))
-	serve(repoevidence.Notices{Approvals: []*attest.Envelope{lift}})
+	serve(evidencelayout.Notices{Approvals: []*attest.Envelope{lift}})
 	s.sign(publisher.ErrRefused, "aa") // One admin is not enough.
 	testkit.Check(t, lift.AddSignature(s.Admins[1]))
-	serve(repoevidence.Notices{Approvals: []*attest.Envelope{lift}})
+	serve(evidencelayout.Notices{Approvals: []*attest.Envelope{lift}})
 	s.sign(nil, "aa")
 
 	// The coordinator takes no withdrawal from a former admin, but clients obey it.
@@ -202,7 +202,7 @@ func TestE2ETheRepositorysWithdrawalsAndLiftsReachTheSignerAgain(t *testing.T) {
 		p.Admins.Keys[1] = s.Admins[2].VerifierKey
 	})
 	w.By = s.Admins[1].Name()
-	serve(repoevidence.Notices{Withdrawals: []repoevidence.Withdrawal{{Statement: testkit.Must(w.Seal(s.Admins[1]))}}})
+	serve(evidencelayout.Notices{Withdrawals: []evidencelayout.Withdrawal{{Statement: testkit.Must(w.Seal(s.Admins[1]))}}})
 	s.sign(publisher.ErrRefused, "aa")
 	harness.Expect(t, strings.Join(s.warnings, "\n"), "that the coordinator does not know")
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
 	"github.com/reprosign/reprosign/internal/publisher"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -49,7 +49,7 @@ func (s *servedSuite) wantOperators(name string, want int) {
 }
 
 func (s *servedSuite) inventoryPath() string {
-	return filepath.Join(s.dir, repoevidence.Directory("stable"), ".inventory.json")
+	return filepath.Join(s.dir, evidencelayout.Directory("stable"), ".inventory.json")
 }
 
 func TestLongPackagesBelowARaisedThresholdAreNamedUntilRebuiltOrExempt(t *testing.T) {

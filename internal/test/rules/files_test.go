@@ -20,7 +20,7 @@ var forms = []struct {
 	except  []string
 }{
 	{regexp.MustCompile(`\.(Fcntl)?Flock\(`), "durable.Lock", []string{
-		"internal/operate/box/lock.go", // PostgreSQL inherits this lock, and must keep it
+		"internal/admin/postgres/lock.go", // PostgreSQL inherits this lock, and must keep it
 	}},
 	{regexp.MustCompile(`\.Umask\(`), "durable.Install", []string{
 		"cmd/reprosign-demo/workspace.go", // once, for the programs that it starts
@@ -30,13 +30,13 @@ var forms = []struct {
 		"internal/client/installcheck/evidence.go",         // a cache, which is verified at each use
 		"internal/client/installcheck/offline_receipts.go", // a cache, whose loss only costs time
 		// These fill new directories, which are not used after a failure.
-		"cmd/internal/localbuild/job.go", "cmd/internal/localbuild/source.go", "cmd/reprosign-demo", "deploy/package", "tools/site",
-		"internal/source/archive/pacman/packaging.go", "internal/operate/backup/unpack.go", "internal/source/gitsource/checkout.go",
+		"rebuilder/localbuild/job.go", "rebuilder/localbuild/source.go", "cmd/reprosign-demo", "deploy/package", "tools/site",
+		"internal/source/archive/pacman/packaging.go", "internal/admin/backup/unpack.go", "internal/source/gitsource/checkout.go",
 		"internal/source/gitsource/packwrite.go", "internal/source/gomodules/download.go",
-		"internal/source/download/store.go", "internal/source/lockfile/npm_cache.go", "internal/publisher/remote/directory.go",
+		"internal/source/download/store.go", "internal/source/lockfile/npm_cache.go", "internal/repo/remote/directory.go",
 		"rebuilder/backend", "rebuilder/compare/compare.go", "rebuilder/roots", "rebuilder/sandbox",
 		// Temporary files.
-		"internal/operate/box/lock.go", "internal/base/userfile/read.go", "internal/source/image/image.go", "internal/operate/policyedit/editor.go",
+		"internal/admin/postgres/lock.go", "internal/base/userfile/read.go", "internal/source/image/image.go", "internal/admin/policyedit/editor.go",
 		"rebuilder/explain_files.go", "internal/client/installcheck/scratch.go",
 		// Files that grow, and devices.
 		"cmd/reprosign/wait_result.go", "internal/keys/signingkey/state.go", "internal/base/userfile/write.go", "monitor/state.go", "rebuilder/spool.go",
@@ -50,19 +50,19 @@ var forms = []struct {
 	}},
 	{regexp.MustCompile(`\.IsLoopback\(\)`), "httpclient.IsLoopback", []string{
 		"internal/base/httpclient",
-		"internal/operate/setup/init_answers.go", // an address to listen on, not a URL
+		"internal/admin/setup/init_answers.go", // an address to listen on, not a URL
 	}},
 	{regexp.MustCompile(`exec\.Command`), "process.Tool", []string{
 		"internal/base/process",
-		"internal/operate/box", "rebuilder/sandbox", // run programs as another user
+		"internal/admin/postgres", "rebuilder/sandbox", // run programs as another user
 	}},
 	// What Go's own compressors write changes with the version of Go, but go.mod fixes the version of a library.
 	{regexp.MustCompile(`(?s)"(compress/\w+|archive/zip)".*\b(gzip|zlib|flate|zip)\.NewWriter`), "github.com/klauspost/compress", []string{
-		"coordinator/dashboard", "internal/operate/setup/secret.go", // nobody signs or compares these bytes
+		"coordinator/dashboard", "internal/admin/setup/secret.go", // nobody signs or compares these bytes
 		"deploy/package/image", // the programs in the image depend on the version of Go anyway
 	}},
 	// An advised command that loses --config fails, or addresses another installation.
-	{regexp.MustCompile(`(\[\]string\{|words\.Shell\()\s*"reprosign",`), "invocation.Invocation", []string{
+	{regexp.MustCompile(`(\[\]string\{|words\.Shell\()\s*"reprosign",`), "words.Invocation", []string{
 		"deploy/package/image", // the command that the container runs
 	}},
 	{regexp.MustCompile(`<<min\(`), "retry.Backoff", nil},

@@ -28,59 +28,72 @@ type layer struct {
 	except []string // earlier layers' directories that they must not import either
 }
 
+// pure are the packages that verdicts rest on. They use no files, network or clock.
+var pure = []string{
+	"attest",
+	"internal/format/artifactname", "internal/format/decompress", "internal/format/pgpissuer", "internal/format/pkgname",
+	"internal/format/savedtext", "internal/format/yamlguard",
+	"internal/repo/history", "internal/repo/indexfile", "internal/repo/indexformat", "internal/repo/lint",
+	"internal/repo/retention", "internal/repo/rpmindex",
+}
+
 // layers are the import rules: a package imports only its own layer and earlier ones. It belongs to
-// the last layer that contains it. docs/develop/layout.md has the picture.
+// the layer that names the closest directory. docs/develop/layout.md has an overview.
 var layers = []layer{
-	{dirs: []string{"attest", "internal/pure"}},
+	{dirs: pure},
 	{dirs: []string{"deploy"}}, // embeds the files that operators copy
 	{dirs: []string{"internal/base"}},
-	{dirs: []string{"internal/format"}},
+	{dirs: []string{"internal/format", "internal/repo/evidencelayout", "internal/repo/repodir"}},
 	{dirs: []string{"internal/keys"}},
-	{dirs: []string{"internal/bus", "internal/service"}},
+	{dirs: []string{"internal/bus", "internal/service", "internal/repo/indexhealth"}},
 	{dirs: []string{"internal/source"}},
-	{dirs: []string{"internal/status"}},
+	// These say what records mean, for all parties.
+	{dirs: []string{
+		"internal/admin/policydiff", "internal/repo/verdict",
+		"internal/release/backlog", "internal/release/blocked", "internal/release/pkgstatus", "internal/release/reason", "internal/release/search",
+	}},
 	// Outsiders run these, with nothing but the log's public files.
-	{dirs: []string{"monitor", "witness"}, apart: true, except: []string{"internal/base/config", "internal/bus", "internal/service/observe", "internal/service/program"}},
+	{dirs: []string{"monitor", "witness"}, apart: true, except: []string{"internal/base/config", "internal/bus", "internal/service/observe", "internal/service/daemon"}},
 	{dirs: []string{"internal/client"}},
-	{dirs: []string{"internal/publisher"}},
-	{dirs: []string{"internal/operate"}},
+	{dirs: []string{"internal/publisher", "internal/release", "internal/repo"}},
+	{dirs: []string{"internal/admin", "internal/repo/rollback"}},
 	{dirs: []string{"migrations"}, except: []string{"internal"}},
 	// The parties do not trust one another, so the code of one never decides for another.
 	{dirs: []string{"coordinator", "rebuilder", "signer"}, apart: true},
 	// These implement the parties' interfaces. Only cmd connects them.
 	{dirs: []string{"coordinator/anchor", "coordinator/dashboard", "coordinator/sequencer", "coordinator/store", "coordinator/webhook"}, apart: true},
-	{dirs: []string{"signer/gpgagent", "signer/nethsm", "signer/pkcs11", "signer/softkey"}, apart: true},
+	{dirs: []string{"signer/gpgagent", "signer/keyprogram", "signer/nethsm", "signer/pkcs11", "signer/softkey"}, apart: true},
 	{dirs: []string{"cmd", "deploy/package", "docs", "tools"}},
 }
 
 // owners lists the only packages, apart from tests, that may import a library.
 var owners = map[string][]string{
 	"C":                                    {"cmd/reprosign-pkcs11"}, // all other programs are statically linked
-	"compress/bzip2":                       {"internal/pure/decompress"},
+	"compress/bzip2":                       {"internal/format/decompress"},
 	"database/sql":                         {"coordinator/store", "migrations"},
-	"filippo.io/age":                       {"internal/keys/sealed", "internal/operate/backup"},
+	"filippo.io/age":                       {"internal/keys/sealed", "internal/admin/backup"},
 	"filippo.io/mldsa":                     {"attest"},
-	"github.com/ProtonMail/go-crypto":      {"attest/openpgp", "internal/release/keyring", "internal/pure/issuer"},
+	"github.com/ProtonMail/go-crypto":      {"attest/openpgp", "internal/release/keyring", "internal/format/pgpissuer"},
 	"github.com/anchore/go-lzo":            {"attest/repoindex/internal/compression"},
 	"github.com/cloudflare/circl":          {"internal/keys/sealed"},
 	"github.com/hiddeco/sshsig":            {"internal/source/gitsource"},
-	"github.com/jackc/pgx/v5":              {"coordinator/store", "internal/operate/pgserver"},
+	"github.com/jackc/pgx/v5":              {"coordinator/store", "internal/admin/pgexternal"},
 	"github.com/miekg/pkcs11":              {"cmd/reprosign-pkcs11"},
 	"github.com/moby/go-archive":           {"internal/source/image"}, // it has no limits and keeps privileges
-	"github.com/nats-io/nats-server/v2":    {"internal/operate/box/natsbox"},
+	"github.com/nats-io/nats-server/v2":    {"internal/admin/natsserver"},
 	"github.com/nats-io/nats.go":           {"internal/bus"},
 	"github.com/package-url/packageurl-go": {"internal/format/purl"},
 	"github.com/pierrec/lz4":               {"attest/repoindex/internal/compression"},
 	"github.com/pjbgf/sha1cd":              {"internal/source/gitsource", "internal/source/lockfile"},
 	"github.com/pressly/goose/v3":          {"coordinator/store", "migrations"},
-	"github.com/spf13/cobra":               {"cmd", "internal/service/program"},
-	"github.com/spf13/pflag":               {"cmd", "internal/base/config", "internal/service/program"},
-	"github.com/ulikunitz/xz":              {"internal/pure/decompress"}, // it does not limit its memory
+	"github.com/spf13/cobra":               {"cmd", "internal/service/daemon"},
+	"github.com/spf13/pflag":               {"cmd", "internal/base/config", "internal/service/daemon"},
+	"github.com/ulikunitz/xz":              {"internal/format/decompress"}, // it does not limit its memory
 	"golang.org/x/crypto/ssh/agent":        {"internal/base/sshagent"},
-	"golang.org/x/net":                     {"internal/operate/policyedit"},
-	"golang.org/x/text":                    {"internal/pure/savedtext"},
+	"golang.org/x/net":                     {"internal/admin/policyedit"},
+	"golang.org/x/text":                    {"internal/format/savedtext"},
 	"oras.land/oras-go/v2":                 {"internal/source/image"},
-	"os/exec":                              {"cmd/reprosign-demo", "internal/base/process", "internal/operate/box", "rebuilder/sandbox"},
+	"os/exec":                              {"cmd/reprosign-demo", "internal/base/process", "internal/admin/postgres", "rebuilder/sandbox"},
 	module + "/signer/nethsm/nethsmtest":   {"cmd/reprosign-softhsm"},
 }
 
@@ -90,7 +103,10 @@ var vagueNames = []string{"common", "helpers", "models", "types", "util", "utils
 // listedPackage is what `go list -json` says of a package.
 type listedPackage struct {
 	ImportPath string
+	Dir        string
+	GoFiles    []string
 	Imports    []string
+	Deps       []string
 }
 
 // under reports whether a path is a package or stands below it.
@@ -115,12 +131,13 @@ func parentIn(dirs []string, path string) string {
 
 // layerOf returns a package's index in layers, or -1.
 func layerOf(path string) int {
-	for i, l := range slices.Backward(layers) {
-		if parentIn(l.dirs, path) != "" {
-			return i
+	index, closest := -1, ""
+	for i, l := range layers {
+		if dir := parentIn(l.dirs, path); len(dir) > len(closest) {
+			index, closest = i, dir
 		}
 	}
-	return -1
+	return index
 }
 
 // checkImport returns the rule that an import breaks. The importer is relative to the module.
@@ -161,7 +178,7 @@ func checkImport(importer, imported string) error {
 func listPackages(t *testing.T) []listedPackage {
 	t.Helper()
 	// -e: what does not build is for the compiler to report.
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Imports", module+"/...")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Dir,GoFiles,Imports,Deps", module+"/...")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=1") // or files that use cgo would be left out
 	out, err := cmd.Output()
 	if err != nil {
@@ -206,10 +223,16 @@ func TestImportRulesFindViolations(t *testing.T) {
 		importer, imported string
 		allowed            bool
 	}{
-		{"attest/evidence", module + "/internal/pure/indexformat", true},
+		{"attest/evidence", module + "/internal/repo/indexformat", true},
 		{"attest/policy", module + "/internal/base/words", false},
 		{"internal/base/failure", module + "/internal/bus", false},
 		{"internal/bus", module + "/internal/base/failure", true},
+		{"attest/coverage", module + "/internal/repo/repodir", false},
+		{"internal/repo/history", module + "/internal/base/durable", false},
+		{"internal/repo/publish", module + "/internal/repo/rollback", false},
+		{"internal/repo/rollback", module + "/internal/admin/statement", true},
+		{"monitor", module + "/internal/admin/policydiff", true},
+		{"monitor", module + "/internal/admin/setup", false},
 		{"internal/ungrouped", module + "/attest", false},
 		{"witness", module + "/internal/base/durable", true},
 		{"witness", module + "/internal/bus", false},

@@ -22,13 +22,13 @@ var keyUsers = map[string]string{
 	"signer/key.sha256Signer.Sign": "is the adapter that key.SHA256Signer returns",
 
 	// An operator starts these ceremonies by hand. Each one records its signatures for the monitors.
-	"cmd/internal/hsm.ImportX509":                    "tests an imported key for Secure Boot",
-	"cmd/internal/hsm.SignX509":                      "signs the certificate of a new key for Secure Boot",
+	"signer/nethsm/hsmadmin.ImportX509":              "tests an imported key for Secure Boot",
+	"signer/nethsm/hsmadmin.SignX509":                "signs the certificate of a new key for Secure Boot",
 	"cmd/internal/signerd.Machine.openKey":           "serves reprosign-signer key with an OpenPGP key",
 	"cmd/internal/signerd.Machine.openSecureBootKey": "serves reprosign-signer key with a key for Secure Boot",
 	"cmd/reprosign.attachedDevice.signer":            "certifies a key in a token during the setup",
-	"signer/nethsm/ceremony.Held.Import":             "tests an imported OpenPGP key",
-	"signer/nethsm/ceremony.Held.Signer":             "certifies a key in a NetHSM during the setup",
+	"signer/nethsm.Held.Import":                      "tests an imported OpenPGP key",
+	"signer/nethsm.Held.Signer":                      "certifies a key in a NetHSM during the setup",
 
 	"cmd/reprosign-demo.demo.signBypassingSigner": "plays a thief, with the demo's own soft HSM",
 

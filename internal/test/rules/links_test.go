@@ -47,7 +47,7 @@ func TestPackagesLinkNothingNeedless(t *testing.T) {
 		module + "/cmd/reprosign-rebuilder":   {natsServer},
 		smallVerifier: {
 			module + "/internal/bus", "github.com/nats-io", "github.com/prometheus", "database/sql", "github.com/jackc", "net/http",
-			module + "/coordinator", module + "/rebuilder", module + "/signer", module + "/internal/operate", module + "/internal/keys",
+			module + "/coordinator", module + "/rebuilder", module + "/signer", module + "/internal/admin", module + "/internal/keys",
 		},
 	}
 	args := slices.AppendSeq([]string{"list", "-f", `{{.ImportPath}} {{join .Deps " "}}`}, maps.Keys(needless))

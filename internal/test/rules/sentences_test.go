@@ -19,8 +19,8 @@ import (
 
 // sentenceReaders lists the only files that may search the text of an error or a reason, and says why.
 var sentenceReaders = map[string]string{
-	"internal/status/reason/prose.go":    "some sentences are stored or signed without a code",
-	"internal/status/verdict/problem.go": "a verdict on an index has no codes on the bus",
+	"internal/release/reason/prose.go": "some sentences are stored or signed without a code",
+	"internal/repo/verdict/problem.go": "a verdict on an index has no codes on the bus",
 
 	"cmd/internal/console/usage.go":  "the errors of cobra have no types",
 	"cmd/reprosign-pkcs11/module.go": "the PKCS#11 library has the name of a code only in its error's text",
@@ -28,7 +28,7 @@ var sentenceReaders = map[string]string{
 	"internal/bus/denial.go":         "NATS names a refused subject only in a text",
 	"rebuilder/sandbox/probe.go":     "the error quotes what bubblewrap printed",
 
-	"cmd/internal/localbuild/job.go":    "it avoids printing the same advice twice, whatever the words are",
+	"rebuilder/localbuild/job.go":       "it avoids printing the same advice twice, whatever the words are",
 	"internal/source/project/remedy.go": "it looks for the names of packages, whatever the words around them are",
 }
 

@@ -10,12 +10,12 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/admin/approve"
+	"github.com/reprosign/reprosign/internal/admin/policydiff"
+	"github.com/reprosign/reprosign/internal/admin/policyedit"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/client/verify"
-	"github.com/reprosign/reprosign/internal/operate/admin"
-	"github.com/reprosign/reprosign/internal/operate/approve"
-	"github.com/reprosign/reprosign/internal/operate/policyedit"
-	"github.com/reprosign/reprosign/internal/status/policydiff"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -30,7 +30,7 @@ func TestAFileThatAMailHasDamagedIsRefusedWithAdvice(t *testing.T) {
 	request := testkit.Must(policydiff.JoinRequest{Key: w.Publisher.VerifierKey}.Encode())
 	path := filepath.Join(t.TempDir(), "file")
 	for _, f := range []file{
-		kindOf("proposal", signed, admin.Recognize),
+		kindOf("proposal", signed, statement.Recognize),
 		kindOf("policy", signed, policyedit.Read),
 		kindOf("approval", signed, approve.Read),
 		kindOf("pinned policy", signed, config.LoadPolicy),

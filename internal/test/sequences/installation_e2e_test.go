@@ -19,18 +19,18 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/cmd/internal/signerd"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
+	"github.com/reprosign/reprosign/internal/admin/setup"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/lostnames"
 	"github.com/reprosign/reprosign/internal/keys/revoked"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
-	"github.com/reprosign/reprosign/internal/operate/setup"
-	"github.com/reprosign/reprosign/internal/service/revocations"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -86,7 +86,7 @@ type signerMachine struct {
 	conn    *bus.Conn
 	ledger  *signerledger.Ledger
 	service *signer.Signer
-	carrier *revocations.Carrier
+	carrier *signerd.RevocationCarrier
 	stop    func()
 }
 
@@ -108,7 +108,7 @@ func install(t *testing.T) *installation {
 	in.policies = []*attest.Envelope{h.Envelope}
 	in.logKey = h.Log.Key
 
-	h.DSN = boxtest.Database(t, harness.Migrate)
+	h.DSN = postgrestest.Database(t, harness.Migrate)
 	in.write(in.dir, "coordinator.toml", fmt.Appendf(nil, "policy = %q\n\n[database]\ndsn = %q\n", in.writeTrust(in.dir), h.DSN))
 	h.StartBus(t, &h.Policy)
 	h.PublisherConn = h.Connect(t, bus.Identity{Role: bus.RolePublisher, Name: h.Publisher.Name()})
@@ -300,7 +300,7 @@ func (in *installation) startSigner(m *signerMachine) {
 	for _, c := range in.certificates {
 		in.hold(m, c)
 	}
-	m.carrier = &revocations.Carrier{Keys: m.keys, State: signingkey.State(m.state()), Ledger: logCopy, Send: conn.LogRevocation, Log: log}
+	m.carrier = &signerd.RevocationCarrier{Keys: m.keys, State: signingkey.State(m.state()), Ledger: logCopy, Send: conn.LogRevocation, Log: log}
 	m.carrier.Prepare(t.Context())
 	watched := watchedSigner{Signer: service, name: m.key.Name(), answers: &in.signatures}
 	stopServing := testkit.Background(t, func(ctx context.Context) error { return conn.ServeSigner(ctx, watched) })

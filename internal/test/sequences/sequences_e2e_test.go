@@ -23,7 +23,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 )
 
 // length is the number of steps after which a plan ends its open releases.
@@ -35,7 +35,7 @@ const defaultSeed = 2078
 
 var seed = flag.Int("sequences.seed", defaultSeed, "the seed of the short test's steps")
 
-func TestMain(m *testing.M) { boxtest.Main(m) }
+func TestMain(m *testing.M) { postgrestest.Main(m) }
 
 func TestE2ESignersSignWhatTheModelAllowsAndNothingElse(t *testing.T) {
 	t.Parallel()

@@ -13,8 +13,8 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/test/bustest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -43,9 +43,9 @@ func (in *installation) take(s step, m *model, want verdict) verdict {
 	case approve:
 		in.approve(s.file, s.approvers, want)
 	case withdrawRelease:
-		in.withdraw(in.newestAttempt(s.release).Release, admin.Withdrawal{})
+		in.withdraw(in.newestAttempt(s.release).Release, statement.Withdrawal{})
 	case withdrawFile:
-		in.withdraw(s.file.sha256(), admin.Withdrawal{OnlyFile: true})
+		in.withdraw(s.file.sha256(), statement.Withdrawal{OnlyFile: true})
 	case lift:
 		in.lift(s.file, m)
 	case stealRebuilderKey:
@@ -135,9 +135,9 @@ func (in *installation) approve(image file, approvers int, want verdict) {
 	in.compare(want, result.State == bus.ApprovedSigned, result.Reason)
 }
 
-func (in *installation) admins() admin.Client {
+func (in *installation) admins() statement.Client {
 	ignore := func(string, ...any) {}
-	return admin.Client{
+	return statement.Client{
 		Connect: func(ctx context.Context) (*bus.Conn, error) {
 			return bus.Connect(ctx, in.ConnConfig(bus.Identity{Role: bus.RolePublisher, Name: in.Publisher.Name()}))
 		},
@@ -146,7 +146,7 @@ func (in *installation) admins() admin.Client {
 	}
 }
 
-func (in *installation) withdraw(target attest.Digest, q admin.Withdrawal) {
+func (in *installation) withdraw(target attest.Digest, q statement.Withdrawal) {
 	q.Role = attest.RoleAdmin
 	q.Key = in.adminKeys[0]
 	q.Reason = in.unique("withdrawal")

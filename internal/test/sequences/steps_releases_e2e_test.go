@@ -11,8 +11,8 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
+	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/admin"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -230,7 +230,7 @@ func (in *installation) awaitResult(id attest.Digest, want verdict) {
 		in.keepEvidence(id)
 	} else if result.State != bus.StateWithdrawn {
 		// Otherwise a later step could let the release be signed at a moment that the model cannot know.
-		in.withdraw(id, admin.Withdrawal{OnlyRelease: true})
+		in.withdraw(id, statement.Withdrawal{OnlyRelease: true})
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -18,7 +18,7 @@ import (
 type Pair struct {
 	DSN string // names both servers
 
-	primary, standby *box.Postgres
+	primary, standby *postgres.Postgres
 	stopCancelling   func()
 }
 
@@ -27,9 +27,9 @@ const pairDatabase = "reprosign"
 // NewPair starts both servers, which end with the test.
 func NewPair(t *testing.T) *Pair {
 	t.Helper()
-	p := &Pair{primary: boxtest.Postgres(t), standby: boxtest.Postgres(t)}
+	p := &Pair{primary: postgrestest.Postgres(t), standby: postgrestest.Postgres(t)}
 	dsn := p.primary.DSN(pairDatabase, "postgres")
-	for _, server := range []*box.Postgres{p.primary, p.standby} {
+	for _, server := range []*postgres.Postgres{p.primary, p.standby} {
 		testkit.Check(t, server.EnsureDatabase(t.Context(), pairDatabase))
 	}
 	testkit.Check(t, Migrate(dsn))
@@ -61,7 +61,7 @@ func (p *Pair) Query(t *testing.T, sql string) string {
 	return query(t, p.primary, sql)
 }
 
-func query(t *testing.T, server *box.Postgres, sql string) string {
+func query(t *testing.T, server *postgres.Postgres, sql string) string {
 	t.Helper()
 	out, err := server.Query(t.Context(), pairDatabase, sql)
 	testkit.Check(t, err)

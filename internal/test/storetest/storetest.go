@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -33,8 +33,8 @@ var idle struct {
 	databases []Database
 }
 
-// Main is [boxtest.Main] for tests that borrow databases.
-func Main(m *testing.M) { boxtest.Main(closingIdle{m}) }
+// Main is [postgrestest.Main] for tests that borrow databases.
+func Main(m *testing.M) { postgrestest.Main(closingIdle{m}) }
 
 // closingIdle closes the idle databases after the tests, before the search for leaked goroutines.
 type closingIdle struct{ m *testing.M }
@@ -47,13 +47,13 @@ func (c closingIdle) Run() int {
 	return code
 }
 
-// Migrate creates the schema. It is an argument for [boxtest.Database].
+// Migrate creates the schema. It is an argument for [postgrestest.Database].
 func Migrate(dsn string) error { return store.Migrate(context.Background(), dsn) }
 
 // New returns a new database that lasts until the test ends.
 func New(t testing.TB) Database {
 	t.Helper()
-	return Open(t, boxtest.Database(t, Migrate))
+	return Open(t, postgrestest.Database(t, Migrate))
 }
 
 // Open connects to a migrated database until the test ends.

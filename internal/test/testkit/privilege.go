@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/base/bubblewrap"
+	"github.com/reprosign/reprosign/rebuilder/sandbox/bubblewrap"
 )
 
 // Privilege is a permission that the user who runs the tests may lack on some machines.

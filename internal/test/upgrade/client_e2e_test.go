@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/internal/test/wiretest"
@@ -136,7 +136,7 @@ func servedClient(t *testing.T, then released, today, outside string) client {
 	c.shareSimulatedClock()
 
 	// The state names the port of then, which another test may have now. A proxy leaves the state as it is.
-	proxy := boxtest.Address(t)
+	proxy := postgrestest.Address(t)
 	serve(t, proxy, filepath.Join(outside, "www"))
 	c.Environ = append(c.Environ, "http_proxy=http://"+proxy)
 	return c

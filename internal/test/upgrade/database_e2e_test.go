@@ -17,8 +17,8 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/store"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -75,7 +75,7 @@ func TestE2EMigrationsKeepTheQuickStartOfAReleasedVersion(t *testing.T) {
 // wantMigrated restores the database, and checks that today's migrations keep all its rows.
 func (r released) wantMigrated(t *testing.T) (dsn string) {
 	t.Helper()
-	postgres := boxtest.Postgres(t)
+	postgres := postgrestest.Postgres(t)
 	dsn = harness.RestoreDatabase(t, r.dir, postgres)
 	stored := rows(t, postgres, allTables)
 	testkit.Check(t, harness.Migrate(dsn))

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/operate/box"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -28,7 +28,7 @@ type row map[string]any
 var droppedColumns = map[string][]string{"openings": {"max_dissent", "settles_at"}}
 
 // rows returns the rows of the tables that meet condition, by table name, without droppedColumns.
-func rows(t *testing.T, postgres *box.Postgres, condition string) map[string][]row {
+func rows(t *testing.T, postgres *postgres.Postgres, condition string) map[string][]row {
 	t.Helper()
 	text, err := postgres.Query(t.Context(), harness.ReleasedDatabase, `
 		SELECT format('SELECT %L, to_jsonb(r) FROM reprosign.%I r', relname, relname)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/internal/test/wiretest"
@@ -35,7 +35,7 @@ func TestE2ETheDashboardAnswersAsThatOfAReleasedVersion(t *testing.T) {
 
 // wantAnswers compares today's dashboard with http.txtar.
 func wantAnswers(t *testing.T, then released) {
-	dsn := harness.RestoreDatabase(t, then.dir, boxtest.Postgres(t))
+	dsn := harness.RestoreDatabase(t, then.dir, postgrestest.Postgres(t))
 	testkit.Check(t, harness.Migrate(dsn))
 	tellAnew(t, dsn)
 	reader, err := store.OpenReader(t.Context(), dsn)

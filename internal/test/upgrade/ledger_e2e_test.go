@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/coordinator/store"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/ledger"
@@ -50,7 +50,7 @@ func TestE2ETheSignerKnowsIndexesAndExemptionsOfAReleasedVersion(t *testing.T) {
 // openLedger opens the signer's copy of the log in the installation in dir, with the database as its source.
 func (r released) openLedger(t *testing.T, dir string) *ledger.Ledger {
 	t.Helper()
-	dsn := harness.RestoreDatabase(t, r.dir, boxtest.Postgres(t))
+	dsn := harness.RestoreDatabase(t, r.dir, postgrestest.Postgres(t))
 	testkit.Check(t, harness.Migrate(dsn))
 	w, err := store.OpenWriter(t.Context(), dsn, nil)
 	testkit.Check(t, err)

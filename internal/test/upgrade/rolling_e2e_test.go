@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
-	"github.com/reprosign/reprosign/internal/operate/box/natsbox"
+	"github.com/reprosign/reprosign/internal/admin/natsserver"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -56,7 +56,7 @@ type rolling struct {
 	*upgraded
 
 	today    string // directory of today's programs
-	postgres *box.Postgres
+	postgres *postgres.Postgres
 	units    map[string]*harness.Unit
 	ready    map[string]string // where each says whether it is ready
 }
@@ -64,7 +64,7 @@ type rolling struct {
 // startReleased starts a released version, whose programs are in the directory before.
 func startReleased(t *testing.T, then released, before, today string) *rolling {
 	t.Helper()
-	r := &rolling{upgraded: layOut(t, then), today: today, postgres: boxtest.Postgres(t), units: map[string]*harness.Unit{}, ready: map[string]string{}}
+	r := &rolling{upgraded: layOut(t, then), today: today, postgres: postgrestest.Postgres(t), units: map[string]*harness.Unit{}, ready: map[string]string{}}
 	testkit.Check(t, os.Mkdir(r.path("bin"), 0o755))
 	r.install(t, filepath.Join(before, "reprosign"), "reprosign")
 	r.install(t, filepath.Join(before, "reprosign-signer"), "reprosign-signer")
@@ -72,7 +72,7 @@ func startReleased(t *testing.T, then released, before, today string) *rolling {
 	// An earlier version may have recorded the database.
 	r.install(t, filepath.Join(before, "reprosign-coordinator"), "reprosign-migrate")
 	r.runProgram(t, "reprosign-migrate", "migrate", "--owner", "owner.dsn")
-	board := boxtest.Address(t)
+	board := postgrestest.Address(t)
 	r.url = "http://" + board
 	for name, args := range map[string][]string{
 		"reprosign-coordinator@1":   {"--config", r.path("coordinator/config.toml"), "--listen"},
@@ -84,7 +84,7 @@ func startReleased(t *testing.T, then released, before, today string) *rolling {
 		"reprosign-dashboard":       {"--listen", board, "--database-dsn-file", r.path("dashboard.dsn"), "--metrics"},
 	} {
 		r.install(t, filepath.Join(before, programOf(name)), name)
-		r.ready[name] = boxtest.Address(t)
+		r.ready[name] = postgrestest.Address(t)
 		r.units[name] = harness.StartUnit(t, r.dir, name, name, append(args, r.ready[name])...)
 	}
 	r.signer = r.units["reprosign-signer"]
@@ -102,8 +102,8 @@ func (r *rolling) startServers(t *testing.T, then released) {
 	}
 	r.secret(t, "dashboard.dsn", r.postgres.DSN(harness.ReleasedDatabase, "reprosign_dashboard_login"))
 
-	nats, err := natsbox.Start(t.Context(), r.reprosign(t, "nats-config", "policy-2.json"),
-		natsbox.Options{Dir: r.path("state/coordinator/nats"), Listen: r.mapAddress(thenBus)})
+	nats, err := natsserver.Start(t.Context(), r.reprosign(t, "nats-config", "policy-2.json"),
+		natsserver.Options{Dir: r.path("state/coordinator/nats"), Listen: r.mapAddress(thenBus)})
 	testkit.Check(t, err)
 	t.Cleanup(nats.Shutdown)
 	// Then the coordinator ran both itself.

@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/derive"
-	"github.com/reprosign/reprosign/internal/format/repoevidence"
+	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
@@ -135,7 +135,7 @@ func (v rpmVendor) release(t *testing.T, version string) mixedRelease {
 	r := mixedRelease{
 		deb: dist + filepath.Base(deb), rpm: dist + filepath.Base(rpm), tarball: dist + filepath.Base(tarball),
 		evidence: dist + id.String() + ".evidence.json", fromDashboard: version + ".from-dashboard",
-		inRepository: "www/" + repoevidence.EvidencePath("stable", digests[deb]),
+		inRepository: "www/" + evidencelayout.EvidencePath("stable", digests[deb]),
 	}
 	v.Write(t, r.fromDashboard, v.Page(t, "/api/v1/releases/"+id.String()+"/evidence"))
 	for path, digest := range digests {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -38,7 +38,7 @@ func TestE2EBackupsOfAReleasedVersionReplaceMachineAndHSM(t *testing.T) {
 		testkit.Check(t, os.Symlink(today, v.path("bin")))
 		v.mapAddress = v.relocate(t)
 		v.placeAnswers(t)
-		spare := boxtest.Address(t)
+		spare := postgrestest.Address(t)
 		v.shell(t, restoreHSM, "https://"+spare, v.startHSM(t, spare, "spare.state"))
 		v.start(t)
 		v.wantContinued(t)

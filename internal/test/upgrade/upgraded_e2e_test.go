@@ -20,8 +20,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/operate/box"
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer/nethsm"
@@ -56,7 +56,7 @@ func upgrade(t *testing.T, then released, today string) *upgraded {
 	for _, name := range []string{"alpha", "beta", "gamma"} {
 		start(name, "reprosign-rebuilder")
 	}
-	board := boxtest.Address(t)
+	board := postgrestest.Address(t)
 	harness.StartUnit(t, u.dir, "dashboard", "reprosign-dashboard", "--listen", board, "--database-dsn-file", u.path("state/coordinator/dashboard.dsn"))
 	u.url = "http://" + board
 	return u
@@ -67,7 +67,7 @@ func upgrade(t *testing.T, then released, today string) *upgraded {
 func (u *upgraded) prepare(t *testing.T, then released, today string) {
 	t.Helper()
 	testkit.Check(t, os.Symlink(today, u.path("bin")))
-	postgres, err := box.StartPostgres(t.Context(), box.PostgresOptions{Dir: u.path("state/coordinator/postgresql")})
+	postgres, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Dir: u.path("state/coordinator/postgresql")})
 	testkit.Check(t, err)
 	harness.RestoreDatabase(t, then.dir, postgres)
 	testkit.Check(t, postgres.Stop())
@@ -123,7 +123,7 @@ func (u *upgraded) relocate(t *testing.T) (now func(then string) string) {
 	addresses := map[string]string{}
 	now = func(then string) string {
 		if addresses[then] == "" {
-			addresses[then] = boxtest.Address(t)
+			addresses[then] = postgrestest.Address(t)
 		}
 		return addresses[then]
 	}

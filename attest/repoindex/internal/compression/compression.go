@@ -15,7 +15,7 @@ import (
 
 	"github.com/pierrec/lz4/v4"
 
-	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/format/decompress"
 )
 
 // Endings are the file name endings of the lists that apt reads, the quickest to decompress first.

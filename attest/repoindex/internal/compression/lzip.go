@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 
-	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/format/decompress"
 )
 
 // newLzip reads members of lzip's format: a header, an LZMA stream with an end marker, and a

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // The statuses of packages and builds.
@@ -107,7 +107,7 @@ func (a *API) inventory(ctx context.Context) (*inventory, error) {
 // newInventory converts packages to rebuilderd's records. insecure says which policies
 // are marked as insecure, by their digests. reproductions says whether two builds agree,
 // by release ID. changed is when the packages last changed.
-func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]bool, reproductions map[attest.Digest]standing.Compared, changed time.Time) *inventory {
+func newInventory(packages []coordinator.Rebuild, insecure map[attest.Digest]bool, reproductions map[attest.Digest]pkgstatus.Compared, changed time.Time) *inventory {
 	inv := &inventory{changed: changed, lists: map[string]response.File{}}
 	builds := map[int32]*rebuild{}
 	for _, p := range packages {

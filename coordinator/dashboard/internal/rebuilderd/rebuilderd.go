@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // Source provides the public data that the API serves.
@@ -35,7 +35,7 @@ type Source interface {
 	Insecure(ctx context.Context, policy attest.Digest) (bool, error)
 	// Reproductions returns, for each of releases whose decision is public, whether two
 	// builds agree.
-	Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]standing.Compared, error)
+	Reproductions(ctx context.Context, releases []attest.Digest) (map[attest.Digest]pkgstatus.Compared, error)
 	// Queue returns a recent result of [Jobs].
 	Queue(ctx context.Context) ([]Job, error)
 	// Log returns a plain-text summary of the release's outcome, which stands in for a

@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 const (
@@ -59,7 +59,7 @@ type packageV0 struct {
 	Insecure       bool    `json:"insecure,omitzero"`
 	// Reproduction says whether two builds of the package's release agree. The status GOOD
 	// alone does not tell that.
-	Reproduction standing.Comparison `json:"comparison,omitzero"`
+	Reproduction pkgstatus.Comparison `json:"comparison,omitzero"`
 }
 
 // packageList serves the packages that match the query's filters.

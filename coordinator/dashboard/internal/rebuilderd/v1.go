@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/status/standing"
+	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
 // binaryPackage is an installable file, as version 1 of rebuilderd's HTTP API describes it.
@@ -19,23 +19,23 @@ import (
 type binaryPackage struct {
 	numbered
 
-	Name             string              `json:"name"`
-	SourceName       string              `json:"source_name"`
-	Version          string              `json:"version"`
-	Distribution     string              `json:"distribution"`
-	Release          string              `json:"release"`
-	Component        *string             `json:"component"`
-	Architecture     string              `json:"architecture"`
-	URL              string              `json:"url"`
-	Status           string              `json:"status"`
-	BuildID          int32               `json:"build_id"`
-	ArtifactID       *int32              `json:"artifact_id"`
-	DiffoscopeLogID  *int32              `json:"diffoscope_log_id"`
-	AttestationLogID *int32              `json:"attestation_log_id"`
-	LastSeen         *string             `json:"last_seen"`
-	SeenInLastSync   bool                `json:"seen_in_last_sync"`
-	Insecure         bool                `json:"insecure,omitzero"`   // an extension; rebuilderd's clients ignore unknown members
-	Reproduction     standing.Comparison `json:"comparison,omitzero"` // whether two builds of its release agree, which the status GOOD does not imply
+	Name             string               `json:"name"`
+	SourceName       string               `json:"source_name"`
+	Version          string               `json:"version"`
+	Distribution     string               `json:"distribution"`
+	Release          string               `json:"release"`
+	Component        *string              `json:"component"`
+	Architecture     string               `json:"architecture"`
+	URL              string               `json:"url"`
+	Status           string               `json:"status"`
+	BuildID          int32                `json:"build_id"`
+	ArtifactID       *int32               `json:"artifact_id"`
+	DiffoscopeLogID  *int32               `json:"diffoscope_log_id"`
+	AttestationLogID *int32               `json:"attestation_log_id"`
+	LastSeen         *string              `json:"last_seen"`
+	SeenInLastSync   bool                 `json:"seen_in_last_sync"`
+	Insecure         bool                 `json:"insecure,omitzero"`   // an extension; rebuilderd's clients ignore unknown members
+	Reproduction     pkgstatus.Comparison `json:"comparison,omitzero"` // whether two builds of its release agree, which the status GOOD does not imply
 
 	builtAt    *string
 	releaseID  attest.Digest

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/reprosign/reprosign/internal/operate/box/boxtest"
+	"github.com/reprosign/reprosign/internal/admin/postgres/postgrestest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -44,7 +44,7 @@ func URL(address string) *url.URL {
 // [Config] for targets.
 func Start(t testing.TB, targets ...string) *url.URL {
 	t.Helper()
-	address := boxtest.Address(t)
+	address := postgrestest.Address(t)
 	file := filepath.Join(t.TempDir(), "tinyproxy.conf")
 	testkit.Check(t, os.WriteFile(file, []byte(Config(address, targets...)), 0o600))
 	c := exec.CommandContext(t.Context(), "tinyproxy", "-d", "-c", file)

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/internal/client/installcheck"
-	"github.com/reprosign/reprosign/internal/pure/issuer"
+	"github.com/reprosign/reprosign/internal/format/pgpissuer"
 )
 
 // aptKeyFile is the name of the file into which apt-key puts the keys of all vendors. Many users have copied
@@ -28,7 +28,7 @@ type keyringReader struct {
 }
 
 type keyringFile struct {
-	certificates []issuer.Certificate
+	certificates []pgpissuer.Certificate
 	err          error
 }
 
@@ -51,7 +51,7 @@ func (r *keyringReader) readEntry(entry sourcesEntry) ([]installcheck.Keyring, e
 		return nil, err
 	}
 	if signedBy.embedded != "" {
-		certificates, err := issuer.Certificates([]byte(signedBy.embedded))
+		certificates, err := pgpissuer.Certificates([]byte(signedBy.embedded))
 		return []installcheck.Keyring{{Certificates: certificates, Chosen: true}}, err
 	}
 	paths := signedBy.paths
@@ -104,17 +104,17 @@ func (r *keyringReader) readFile(path string) keyringFile {
 // one owner, and becomes one keyring. In apt-key's file, each certificate becomes its own
 // keyring. The same holds if Signed-By lists fingerprints, and then only the listed
 // certificates are returned.
-func groupByOwner(path string, certificates []issuer.Certificate, signedBy signedBy) []installcheck.Keyring {
+func groupByOwner(path string, certificates []pgpissuer.Certificate, signedBy signedBy) []installcheck.Keyring {
 	hasFingerprints := len(signedBy.keys) > 0
 	// The usual case: the whole file has one owner.
 	if !hasFingerprints && filepath.Base(path) != aptKeyFile {
 		return []installcheck.Keyring{{Certificates: certificates, Chosen: len(signedBy.paths) > 0}}
 	}
-	isNamed := func(id issuer.KeyID) bool { return slices.Contains(signedBy.keys, id) }
+	isNamed := func(id pgpissuer.KeyID) bool { return slices.Contains(signedBy.keys, id) }
 	var keyrings []installcheck.Keyring
 	for _, c := range certificates {
 		if !hasFingerprints || slices.ContainsFunc(c, isNamed) {
-			keyrings = append(keyrings, installcheck.Keyring{Certificates: []issuer.Certificate{c}, Chosen: hasFingerprints})
+			keyrings = append(keyrings, installcheck.Keyring{Certificates: []pgpissuer.Certificate{c}, Chosen: hasFingerprints})
 		}
 	}
 	return keyrings

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
-	"github.com/reprosign/reprosign/internal/pure/issuer"
+	"github.com/reprosign/reprosign/internal/format/pgpissuer"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -84,7 +84,7 @@ func TestE2EASourceHasTheKeyringsThatAptUses(t *testing.T) {
 				t.Error("the keyrings are incomplete")
 			}
 			hasKey := func(k installcheck.Keyring) bool {
-				return slices.Contains(slices.Concat(k.Certificates...), issuer.KeyIDOf(second.Fingerprint()))
+				return slices.Contains(slices.Concat(k.Certificates...), pgpissuer.KeyIDOf(second.Fingerprint()))
 			}
 			aptAccepts := x.Signature != ""
 			if slices.ContainsFunc(keyrings, hasKey) != aptAccepts {

@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/reprosign/reprosign/internal/base/userfile"
-	"github.com/reprosign/reprosign/internal/pure/issuer"
+	"github.com/reprosign/reprosign/internal/format/pgpissuer"
 )
 
 // maxSourcesFile is the size limit of a file of apt's sources, in bytes.
@@ -36,7 +36,7 @@ type signedBy struct {
 	embedded string // an armored keyring
 	// keyring files
 	paths []string
-	keys  []issuer.KeyID // the keys that are listed by fingerprint
+	keys  []pgpissuer.KeyID // the keys that are listed by fingerprint
 }
 
 func readSignedBy(file string, number int) (signedBy, error) {
@@ -129,7 +129,7 @@ func parseSignedBy(value string) (s signedBy) {
 		// A final "!" tells apt to exclude the key's subkeys. It is not part of the
 		// fingerprint.
 		fingerprint := strings.ToUpper(strings.TrimSuffix(word, "!"))
-		s.keys = append(s.keys, issuer.KeyIDOf(fingerprint))
+		s.keys = append(s.keys, pgpissuer.KeyIDOf(fingerprint))
 	}
 	return s
 }

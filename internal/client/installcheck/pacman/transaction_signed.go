@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/client/installcheck"
-	"github.com/reprosign/reprosign/internal/pure/issuer"
+	"github.com/reprosign/reprosign/internal/format/pgpissuer"
 )
 
 // signedWithOurKey returns the packages of x, an unchecked repository, that pacman may have
@@ -63,7 +63,7 @@ func checkSignatures(e entry, path string, sources installcheck.Sources) error {
 	case e.signature != "":
 		signature, err = base64.StdEncoding.DecodeString(e.signature)
 	case isRegular(path + ".sig"):
-		signature, err = userfile.ReadFile(path+".sig", issuer.MaxSignatures)
+		signature, err = userfile.ReadFile(path+".sig", pgpissuer.MaxSignatures)
 	case osfile.NameExists(path + ".sig"):
 		err = errors.New("it is not a regular file") // reading a pipe might never end
 	default:

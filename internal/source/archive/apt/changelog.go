@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/format/decompress"
 )
 
 // Limits on the changelog of a package, in bytes.

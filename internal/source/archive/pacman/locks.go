@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/internal/source/archive"
 	"github.com/reprosign/reprosign/internal/source/gitsource"
-	"github.com/reprosign/reprosign/internal/source/pkglocks"
+	"github.com/reprosign/reprosign/internal/source/lockfile"
 )
 
 // addLocks finds the lock files in sources, such as Cargo.lock, whose packages the build
@@ -24,14 +24,14 @@ func (p *planner) addLocks(ctx context.Context, plan *archive.Plan, installed []
 	if err != nil {
 		return err
 	}
-	build := pkglocks.Build{PKGBUILD: string(script)}
+	build := lockfile.PKGBUILD{PKGBUILD: string(script)}
 	for _, i := range installed {
 		build.Installed = append(build.Installed, i.Name)
 	}
 	if !build.Needed() {
 		return nil
 	}
-	var found pkglocks.Sources
+	var found lockfile.Sources
 	for _, s := range sources {
 		// For a cloned Git source, search the files of its chosen commit.
 		if s.needsPin(dir) {
@@ -56,7 +56,7 @@ func (p *planner) addLocks(ctx context.Context, plan *archive.Plan, installed []
 		p.config.Warnf("%s %s: the build does not get the packages of a lock file: %v", plan.Source, plan.Version, reason)
 	}
 	if choice.Names != nil {
-		plan.Recipe.Parameters[pkglocks.Parameter] = strings.Join(choice.Names, " ")
+		plan.Recipe.Parameters[lockfile.PKGBUILDParameter] = strings.Join(choice.Names, " ")
 	}
 	return nil
 }

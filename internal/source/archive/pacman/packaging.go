@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/pure/decompress"
+	"github.com/reprosign/reprosign/internal/format/decompress"
 )
 
 const maxPackaging = 64 << 20 // bytes of a PKGBUILD with the files beside it

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/source/scaffold/yamlnode"
 )
 
@@ -74,7 +74,7 @@ type translator struct {
 	reservedNames map[string]bool   // file names taken by reserveName
 	packaged      map[string]target // the first target of each package, format and architecture
 	// expected describes the planned packages, to check whether an index could list them.
-	expected []repository.PackageFile
+	expected []repodir.PackageFile
 	// preparations are the scripts that a workflow runs before goreleaser.
 	preparations []*preparation
 	usesPlace    bool // the script needs the shell function in [placeFunction]

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/tagpackage"
+	"github.com/reprosign/reprosign/internal/format/pkgname"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // packageEndings maps the supported package formats of nfpm, the tool with which goreleaser
@@ -22,7 +22,7 @@ func (s scope) packageName(n *node) string {
 // belongsTo reports whether a package with this name may be released as part of the named
 // source. The source hello may have the packages hello and hello-doc, for example.
 func belongsTo(name, source string) bool {
-	return tagpackage.Package{Name: name, Source: name}.IsOfSource(source)
+	return pkgname.Package{Name: name, Source: name}.IsOfSource(source)
 }
 
 // nameAfterPackages renames the source after the alphabetically first package if the
@@ -108,7 +108,7 @@ func (s scope) packageCommand(entry *node, platform target, format, arch string)
 	// key is equal for targets whose packages would get the same conventional name.
 	key := path.Join(s.fields["PackageName"], format, arch)
 	if format == "deb" {
-		key = path.Join(s.fields["PackageName"], format, repository.ClientsArchitecture(policy.IndexApt, arch))
+		key = path.Join(s.fields["PackageName"], format, repodir.ClientsArchitecture(policy.IndexApt, arch))
 	}
 	s.warnOfUnreadableFields(entry, format)
 	// An empty file means that nfpm chooses the conventional name, so only the first target
@@ -142,7 +142,7 @@ func (s scope) packageFile(n *node, format, arch string) string {
 	name := s.with(fields{"Format": format, "ConventionalFileName": conventional, "ConventionalExtension": "." + extension}).
 		textOr(setting, "{{.PackageName}}"+platformSuffix)
 	file := strings.TrimSuffix(name, "."+extension) + "." + extension
-	sample := tagpackage.Package{Kind: extension, Name: s.fields["PackageName"], Version: s.sampleVersion(), Architecture: arch}
+	sample := pkgname.Package{Kind: extension, Name: s.fields["PackageName"], Version: s.sampleVersion(), Architecture: arch}
 	switch fits, _ := sample.FitsName(s.t.sample(file, 0)); {
 	case name == conventional:
 	// A deb, rpm or Arch package is signed only if its file name matches its name, version

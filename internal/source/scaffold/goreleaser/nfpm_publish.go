@@ -8,9 +8,9 @@ import (
 
 	packagefile "github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/format/repository"
-	"github.com/reprosign/reprosign/internal/pure/readable"
-	"github.com/reprosign/reprosign/internal/pure/rpmindex"
+	"github.com/reprosign/reprosign/internal/repo/lint"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
+	"github.com/reprosign/reprosign/internal/repo/rpmindex"
 )
 
 // indexFormats maps the package formats whose publication is previewed to the formats of
@@ -32,9 +32,9 @@ func (s scope) expectPackage(format, arch, file string) {
 	version := s.sampleVersion()
 	d := packagefile.Description{
 		Kind: packageEndings[format], Name: name, Version: version, Source: name, SourceVersion: version,
-		Architecture: repository.ClientsArchitecture(index, arch),
+		Architecture: repodir.ClientsArchitecture(index, arch),
 	}
-	s.t.expected = append(s.t.expected, repository.PackageFile{Description: d, Path: s.t.sample(file, 0), Ending: "." + d.Kind})
+	s.t.expected = append(s.t.expected, repodir.PackageFile{Description: d, Path: s.t.sample(file, 0), Ending: "." + d.Kind})
 }
 
 // sampleVersion returns a version that a package could have, with its revision.
@@ -48,7 +48,7 @@ func (t *translator) previewPublication(s scope) {
 	// The messages should say VERSION in place of the made-up sample version.
 	withoutSample := strings.NewReplacer(t.sample(s.fields["Version"], 0), "VERSION")
 	// The argument true states that the release is built from a Git tag.
-	preview := repository.PreviewPackages(t.expected, true)
+	preview := repodir.PreviewPackages(t.expected, true)
 	for _, choice := range preview.Choices {
 		t.notef("%s", withoutSample.Replace(choice.String()))
 	}
@@ -96,9 +96,9 @@ func (s scope) warnOfUnreadableFields(n *node, format string) {
 
 // check validates value as this setting of a deb or an rpm. faults make reprosign publish
 // reject the package, and doubts only cause a warning.
-func (r relationSetting) check(format, value string) (faults, doubts []readable.Fault) {
+func (r relationSetting) check(format, value string) (faults, doubts []lint.Fault) {
 	if format == "deb" {
-		return readable.InControl(r.debField + ": " + value + "\n"), nil
+		return lint.InControl(r.debField + ": " + value + "\n"), nil
 	}
 	relation, ok := rpmRelation(strings.TrimSpace(value))
 	if !ok {
@@ -106,7 +106,7 @@ func (r relationSetting) check(format, value string) (faults, doubts []readable.
 	}
 	var p rpmindex.Package
 	p.Relations[slices.Index(rpmindex.RelationKinds[:], r.rpmKind)] = []rpmindex.Relation{relation}
-	return readable.InRPM(&p)
+	return lint.InRPM(&p)
 }
 
 var (

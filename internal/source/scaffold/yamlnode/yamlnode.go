@@ -10,7 +10,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/reprosign/reprosign/internal/pure/yamlguard"
+	"github.com/reprosign/reprosign/internal/format/yamlguard"
 )
 
 // MaxTokens is the maximum number of YAML tokens in a file.

@@ -20,7 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/internal/format/repository"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -140,7 +140,7 @@ func (r *Repository) Sign(path string) {
 // List adds packages to the database. It replaces other versions of them.
 func (r *Repository) List(packages ...string) {
 	r.t.Helper()
-	index, err := repository.Open(r.Dir, policy.IndexPacman, r.Archive.Release)
+	index, err := repodir.Open(r.Dir, policy.IndexPacman, r.Archive.Release)
 	r.must(err)
 	for _, file := range packages {
 		r.must(index.Add(file))

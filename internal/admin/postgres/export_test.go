@@ -1,0 +1,4 @@
+package postgres
+
+// TemporaryRoot exposes the location of temporary clusters.
+var TemporaryRoot = temporaryRoot

@@ -1,4 +1,0 @@
-package box
-
-// TemporaryRoot exposes the location of temporary clusters.
-var TemporaryRoot = temporaryRoot
