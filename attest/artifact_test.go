@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"crypto/sha512"
+	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -214,5 +217,168 @@ func TestDecisionIsAboutExactlyItsSet(t *testing.T) {
 	d.Artifacts[0].SHA512[0] ^= 1
 	if err := d.Decides(artifacts(3)); err == nil {
 		t.Error("decided with another subject than in the set")
+	}
+}
+
+// withValues returns a set of n files with the longest names, each with its relations.
+func withValues(t *testing.T, n int) (set attest.Artifacts) {
+	t.Helper()
+	for i := range n {
+		name := fmt.Sprintf("%0*d", attest.MaxArtifactName, i)
+		file, _, fileErr := attest.HashArtifact(strings.NewReader(name), name, "pkg.tar.zst")
+		value, _, valueErr := attest.DeriveRelations.Hash(strings.NewReader("value"), name)
+		if err := errors.Join(fileErr, valueErr); err != nil {
+			t.Fatal(err)
+		}
+		set = append(set, file, value)
+	}
+	return set
+}
+
+func TestTheLargestSetWithDerivedValuesIsReadAgain(t *testing.T) {
+	t.Parallel()
+	set := withValues(t, attest.MaxSet/2)
+	data, err := set.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	read, err := attest.ParseArtifacts(data)
+	if err != nil || !slices.Equal(read, set) || len(read.Files()) != attest.MaxSet/2 {
+		t.Errorf("got %d members, of which %d files, %v", len(read), len(read.Files()), err)
+	}
+	if err := withValues(t, attest.MaxSet/2+1).Check(); !errors.Is(err, attest.ErrMalformed) {
+		t.Errorf("one more: got %v", err)
+	}
+}
+
+func TestADerivedValueMustBelongToAFileOfItsSet(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*attest.Artifact){
+		"of a file that is not there": func(a *attest.Artifact) { a.Name = "other/relations" },
+		"of another kind":             func(a *attest.Artifact) { a.Kind = "deb" },
+		"unknown":                     func(a *attest.Artifact) { a.Name, a.Kind = a.Name+"2", a.Kind+"2" },
+		"of a value":                  func(a *attest.Artifact) { a.Name += "/relations" },
+		"without a derivation":        func(a *attest.Artifact) { a.Name = strings.TrimSuffix(a.Name, a.Kind) },
+	} {
+		set := withValues(t, 1)
+		change(&set[1])
+		if err := set.Check(); !errors.Is(err, attest.ErrMalformed) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestDerivationsOfARecipeHaveOneSpelling(t *testing.T) {
+	t.Parallel()
+	plain := attest.Recipe{Parameters: map[string]string{"a": "b"}}
+	got, err := plain.WithDerivations(attest.DeriveRPMHeader, attest.DeriveRelations, attest.DeriveAuthenticode).Derivations()
+	if err != nil || !slices.Equal(got, attest.Derivations()) || len(plain.Parameters) != 1 {
+		t.Errorf("got %v, %v; the original has %v", got, err, plain.Parameters)
+	}
+	for _, value := range []string{"", "relations ", "relations relations", "relations authenticode", "relations,rpm-header", "sbom"} {
+		r := attest.Recipe{Parameters: map[string]string{attest.DeriveParameter: value}}
+		if _, err := r.Derivations(); !errors.Is(err, attest.ErrMalformed) {
+			t.Errorf("%q: got %v", value, err)
+		}
+	}
+}
+
+func TestAStateGivesTheContentOfAShortArtifactOnly(t *testing.T) {
+	t.Parallel()
+	for size, fits := range map[int]bool{32: true, 127: true, 128: false, 160: false} {
+		content := strings.Repeat("x", size)
+		a, state, err := attest.HashArtifact(strings.NewReader(content), "a", "file")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := state.Content(a); fits != (err == nil) || fits && string(got) != content {
+			t.Errorf("%d bytes: got %q, %v", size, got, err)
+		}
+	}
+}
+
+func hashed(tb testing.TB, data string) (attest.Artifact, attest.State) {
+	tb.Helper()
+	a, s, err := attest.HashArtifact(strings.NewReader(data), "file", "deb")
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return a, s
+}
+
+// Nothing promises that Go keeps the encoding of its hashes; this test does.
+func TestStateIsPinnedToTheByte(t *testing.T) {
+	pinned, err := os.ReadFile("testdata/sha512-state.hex")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, err := hex.DecodeString(strings.Join(strings.Fields(string(pinned)), ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	// One full block and five bytes: every part of the state is in use.
+	a, s := hashed(t, strings.Repeat("abcdefgh", 16)+"12345")
+	if !bytes.Equal(s, want) {
+		t.Errorf("state drifted:\n%x, pinned\n%x", s, want)
+	}
+	if err := attest.State(want).Check(a); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestOnlyTheStateOfTheFileItselfPasses(t *testing.T) {
+	const data = "some file of less than a block"
+	a, good := hashed(t, data)
+	if err := good.Check(a); err != nil {
+		t.Fatal(err)
+	}
+	_, other := hashed(t, "other file of less than block.")
+	_, longer := hashed(t, data+strings.Repeat("x", sha512.BlockSize))
+	resized := a
+	resized.Size++
+	at := func(offset int, change byte) attest.State {
+		s := bytes.Clone(good)
+		s[offset] ^= change
+		return s
+	}
+	for _, c := range []struct {
+		name  string
+		state attest.State
+		a     attest.Artifact
+	}{
+		{"empty", nil, a},
+		{"cut off", good[:attest.StateSize-1], a},
+		{"too long", append(bytes.Clone(good), 0), a},
+		{"SHA-384 magic", at(3, 0x07^0x04), a},
+		{"chaining word", at(4, 1), a},
+		{"buffered byte", at(68, 1), a},
+		{"first unused byte", at(68+len(data), 1), a},
+		{"last unused byte", at(195, 1), a},
+		{"counter", at(203, 1), a},
+		{"counter beyond 2^63", at(196, 0x80), a},
+		{"counter a block on", at(203, 0x80), a},
+		{"other file of the size", other, a},
+		{"longer file", longer, a},
+		{"size in the list", good, resized},
+		{"negative size", good, attest.Artifact{Name: "file", Size: -1, SHA512: a.SHA512}},
+	} {
+		if err := c.state.Check(c.a); !errors.Is(err, attest.ErrBadState) {
+			t.Errorf("%s: %v", c.name, err)
+		}
+	}
+}
+
+func TestStatesStandInTheOrderOfTheSet(t *testing.T) {
+	a, sa := hashed(t, "one")
+	b, sb := hashed(t, "two")
+	b.Name = "file2"
+	set := attest.Artifacts{a, b}
+	if err := attest.CheckStates(set, []attest.State{sa, sb}); err != nil {
+		t.Error(err)
+	}
+	for what, states := range map[string][]attest.State{"swapped": {sb, sa}, "one missing": {sa}, "one more": {sa, sb, sb}, "none": nil} {
+		if err := attest.CheckStates(set, states); !errors.Is(err, attest.ErrBadState) {
+			t.Errorf("%s: %v", what, err)
+		}
 	}
 }

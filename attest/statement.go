@@ -1,9 +1,15 @@
 package attest
 
 import (
+	"bytes"
 	"fmt"
+	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest/canonical"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 const inTotoStatement = "https://in-toto.io/Statement/v1"
@@ -112,4 +118,101 @@ func sealStatement(what, author string, key SigningKey, encode func() ([]byte, e
 		return nil, fmt.Errorf("sealing %s: %w", what, err)
 	}
 	return e, nil
+}
+
+// ErrMalformed is wrapped by every error about bytes that are not a well-formed
+// message. Do not try the same bytes again.
+var ErrMalformed = canonical.ErrMalformed
+
+var (
+	deterministic = json.Deterministic(true)
+	noUnknown     = json.RejectUnknownMembers(true)
+)
+
+// MarshalCanonical encodes v as canonical JSON (RFC 8785).
+func MarshalCanonical(v any) ([]byte, error) {
+	data, err := json.Marshal(v, deterministic)
+	if err != nil {
+		return nil, fmt.Errorf("encoding %T: %w", v, err)
+	}
+	value := jsontext.Value(data)
+	if err := value.Canonicalize(); err != nil {
+		return nil, fmt.Errorf("canonicalizing %T: %w", v, err)
+	}
+	return value, nil
+}
+
+// UnmarshalStrict decodes canonical JSON of at most limit bytes into v, a
+// pointer. It accepts exactly the bytes that [MarshalCanonical] would write for
+// the decoded value; every other input is an error that wraps [ErrMalformed].
+func UnmarshalStrict(data []byte, limit int, v any) error {
+	if len(data) > limit {
+		return fmt.Errorf("%w: %d bytes, at most %d allowed", ErrMalformed, len(data), limit)
+	}
+	if err := json.Unmarshal(data, v, noUnknown); err != nil {
+		return clippedError(savedtext.PlainJSONError(err))
+	}
+	again, err := MarshalCanonical(v)
+	if err != nil {
+		return clippedError(err)
+	}
+	if !bytes.Equal(data, again) {
+		return fmt.Errorf("%w: %w", ErrMalformed, canonical.ErrNotCanonical)
+	}
+	return nil
+}
+
+// clippedError shortens an error of the JSON package, which may quote any amount of the input, such
+// as the name of an unknown member. An attacker must not be able to fill logs and rejections that way.
+func clippedError(err error) error { return malformed("%s", clip(err.Error())) }
+
+func malformed(format string, args ...any) error {
+	return fmt.Errorf("%w: %w", ErrMalformed, fmt.Errorf(format, args...))
+}
+
+// walkTime reads or writes the fixed text before, followed by t as a quoted string. Like
+// every function that takes a [canonical.Walk], it serves both directions: w is either
+// parsing or encoding a message.
+func walkTime(w *canonical.Walk, before string, t *Time) {
+	w.Text(before)
+	w.Text(`"`)
+	if w.Reading() {
+		// Decode the time, encode it again below, and let Spelling compare the result with
+		// the input. That comparison also rejects an invalid time, so the error can be
+		// ignored here.
+		var guess time.Time
+		_ = guess.UnmarshalText(w.Ahead(len(timeLayout)))
+		*t = At(guess)
+	}
+	var spelling [len(timeLayout) + 1]byte
+	text, err := t.AppendText(spelling[:0])
+	if err != nil {
+		w.Fail(malformed("%w", err))
+	}
+	w.Spelling(append(text, '"'))
+}
+
+// walkTimeUnlessZero reads or writes an optional time, which is omitted together with
+// before if t is zero. The zero [Time] is the Unix epoch.
+func walkTimeUnlessZero(w *canonical.Walk, before string, t *Time) {
+	if w.Has(before, `"1970-01-01T00:00:00Z"`, !t.IsZero()) {
+		walkTime(w, "", t)
+	}
+}
+
+func walkDigests(w *canonical.Walk, before string, all *[]Digest) {
+	canonical.List(w, before, all, func(d *Digest) { w.Hex("", d[:]) })
+}
+
+// walkReference reads or writes an array that holds one in-toto resource descriptor with
+// the digest d and the given name. The array is empty if d is zero.
+func walkReference(w *canonical.Walk, before string, d *Digest, name string) {
+	w.Text(before)
+	if !w.HexUnlessZero(`[{"digest":{"sha256":"`, d[:]) {
+		w.Text(`[]`)
+		return
+	}
+	w.Text(`},"name":"`)
+	w.Text(name)
+	w.Text(`"}]`)
 }

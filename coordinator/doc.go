@@ -6,7 +6,7 @@
 // work that is due and then sleeps until the next notification or due time.
 //
 // File names begin with their subject, as in package store. docs/develop/layout.md follows
-// a vote through them. Indexes and approvals have no votes; job*.go has the steps that they
+// a vote through them. Indexes and approvals have no votes; job.go has the steps that they
 // share with releases.
 //
 // This package is not a library: [New] needs a bus whose types are internal to this module.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -239,4 +240,103 @@ func TestTheFaultyPartyIsNamedAndNoOther(t *testing.T) {
 			t.Error("the report of a party that the policy lacks is stored")
 		}
 	})
+}
+
+// busWithSigner is a bus on which a signer answers only while it runs.
+type busWithSigner struct {
+	cluster
+
+	runs bool
+}
+
+func (b *busWithSigner) SignerHealth(context.Context) (bus.Health, error) {
+	if !b.runs {
+		return bus.Health{}, errors.New("no responders")
+	}
+	return bus.Health{}, nil
+}
+
+// startExaminer returns the bus of a new examiner, and a function that reports whether it raises an alarm about the signer.
+func startExaminer(t *testing.T) (b *busWithSigner, alarms func() bool) {
+	t.Helper()
+	s := &fakeInstallation{reports: map[string]health.Report{}, seen: map[string]time.Time{}}
+	w := evidencetest.New(t, evidencetest.Options{})
+	b = &busWithSigner{cluster: cluster{fakeInstallation: s}}
+	e := coordinator.NewExaminer(coordinator.ExaminerConfig{
+		Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator.VerifierKey, Sequencer: s, Reader: s, Bus: b, Store: cluster{fakeInstallation: s},
+	})
+	return b, func() bool {
+		return slices.ContainsFunc(e.Findings(t.Context()), func(f health.Finding) bool {
+			return f.Topic == health.Signer && f.Level.AtLeast(health.Warning)
+		})
+	}
+}
+
+func TestASignerHasTimeToConnectAfterTheCoordinatorStarts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, alarms := startExaminer(t)
+		if alarms() {
+			t.Error("there is an alarm just after the start")
+		}
+		<-time.After(health.SilentAfter) // synctest simulates the clock.
+		if !alarms() {
+			t.Error("there is no alarm about a signer that never came")
+		}
+	})
+}
+
+func TestASignerThatStopsSoonAfterTheStartIsReportedAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, alarms := startExaminer(t)
+		b.runs = true
+		if alarms() {
+			t.Error("there is an alarm about a signer that answers")
+		}
+		b.runs = false
+		<-time.After(time.Second) // synctest simulates the clock.
+		if !alarms() {
+			t.Error("there is no alarm")
+		}
+	})
+}
+
+// The program serves the examiner's wrapper, whereas most tests serve the API itself.
+func TestTheExaminerHidesNoFunctionOfTheAPI(t *testing.T) {
+	t.Parallel()
+	c := new(coordinator.Coordinator)
+	served := reflect.TypeOf(new(coordinator.Examiner).Answering(c.API()))
+	for method := range reflect.TypeOf(c.API()).Methods() {
+		if _, inherited := reflect.TypeFor[*coordinator.Coordinator]().MethodByName(method.Name); inherited {
+			continue
+		}
+		if _, ok := served.MethodByName(method.Name); !ok {
+			t.Errorf("the program does not serve %s; add its interface to bus.Coordinator", method.Name)
+		}
+	}
+}
+
+// latelyFull is a database that has refused a write for lack of space a moment ago.
+type latelyFull struct{ cluster }
+
+func (latelyFull) DiskFull() bool { return true }
+
+func TestADiskThatTheCoordinatorCanMeasureIsNotCalledFullAfterSpaceWasFreed(t *testing.T) {
+	t.Parallel()
+	w := evidencetest.New(t, evidencetest.Options{})
+	calledFull := func(directories map[string]string) bool {
+		s := &fakeInstallation{}
+		e := coordinator.NewExaminer(coordinator.ExaminerConfig{
+			Trust: testkit.Must(policy.Pin(w.Envelope)), Key: w.Coordinator.VerifierKey, Sequencer: s, Reader: s,
+			Bus: cluster{fakeInstallation: s}, Store: latelyFull{cluster{fakeInstallation: s}}, Directories: directories,
+		})
+		return slices.ContainsFunc(e.Findings(t.Context()), func(f health.Finding) bool { return f.Topic == health.Disk && f.Level == health.Stopped })
+	}
+	if calledFull(map[string]string{health.DatabaseDisk: t.TempDir()}) {
+		t.Error("the disk of a private database is called full, although it has space")
+	}
+	if !calledFull(nil) {
+		t.Error("the full disk of a separate database is not reported")
+	}
 }

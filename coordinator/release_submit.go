@@ -1,16 +1,20 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/release/backlog"
 	"github.com/reprosign/reprosign/internal/release/reason"
 )
 
@@ -335,4 +339,255 @@ func toBusError(err error) *bus.Error {
 // code of cause.
 func denial(cause error) *bus.Error {
 	return &bus.Error{Kind: bus.KindDenied, Message: cause.Error(), Code: reason.OfError(cause)}
+}
+
+const (
+	// MaxRequestFiles bounds the files of one release request together, in bytes.
+	MaxRequestFiles = 1 << 30
+	// RequestFilesStay is how long a request's files are kept after the deadline of its
+	// last release, unless the suite sets keep_packages.
+	RequestFilesStay = 30 * 24 * time.Hour
+)
+
+// backendsNeedingUploads are the back-ends that can get a source without a URL only from
+// the coordinators.
+var backendsNeedingUploads = []string{"archlinux", "command", "debian", attest.GitBackend}
+
+// MissingFiles is an error that lists the files of a request that are not completely
+// uploaded.
+type MissingFiles []attest.Digest
+
+// Error implements error.
+func (m MissingFiles) Error() string {
+	return fmt.Sprintf("%d files that the request names are missing", len(m))
+}
+
+// requestFiles returns the files that rebuilders must download from the coordinator to
+// build r, or nil if the build needs none. These are the files that the publisher has
+// declared, and the recipe's non-empty sources without a URL.
+//
+// If there are such sources but declared is empty, the publisher may be repeating a
+// request. The files of the earlier request then take the place of declared.
+func (c *Coordinator) requestFiles(ctx context.Context, r attest.Request, declared []bus.RepositoryFile) ([]bus.RepositoryFile, error) {
+	if err := checkFiles(declared); err != nil {
+		return nil, err
+	}
+	withoutURL := slices.DeleteFunc(slices.Clone(r.Recipe.Sources), func(s attest.Source) bool { return len(s.URLs) > 0 || s.Size == 0 })
+	files := slices.Clone(declared)
+	if len(declared) == 0 && len(withoutURL) > 0 {
+		var err error
+		if files, err = c.store.EarlierFiles(ctx, r, withoutURL); err != nil {
+			return nil, err
+		}
+	}
+	// The build needs no uploads if all of these hold: there are no declared or earlier
+	// files, its back-end is not one of backendsNeedingUploads, and the package list of
+	// its build environment is not among the sources without a URL.
+	if len(files) == 0 && !slices.Contains(backendsNeedingUploads, r.Recipe.Backend) && !slices.ContainsFunc(withoutURL, func(s attest.Source) bool { return s.Name == buildenv.SourceName }) {
+		return nil, nil // the back-end gets its sources elsewhere, such as Go modules from a proxy
+	}
+	for _, s := range withoutURL {
+		if f := (bus.RepositoryFile{SHA256: s.SHA256, Size: s.Size}); !slices.Contains(files, f) {
+			files = append(files, f)
+		}
+	}
+	return files, nil
+}
+
+// explainUnnamedFiles returns err, unless it is a [MissingFiles] with a file that is not in
+// declared. The publisher's client does not know that it should upload such a file, so the
+// result is then an error that explains this.
+func explainUnnamedFiles(err error, r attest.Request, declared []bus.RepositoryFile) error {
+	missing, _ := errors.AsType[MissingFiles](err)
+	for _, d := range missing {
+		if slices.ContainsFunc(declared, func(f bus.RepositoryFile) bool { return f.SHA256 == d }) {
+			continue
+		}
+		what := "file " + d.String()
+		if i := slices.IndexFunc(r.Recipe.Sources, func(s attest.Source) bool { return s.SHA256 == d }); i >= 0 {
+			what = fmt.Sprintf("source %q", r.Recipe.Sources[i].Name)
+		}
+		return bus.Errorf(bus.KindInvalid, "%s has no URL, and is neither stored nor among the files of the request; submit the package again together with this file", what)
+	}
+	return err
+}
+
+// checkFiles returns an error if there are too many files, if one is empty, or if they
+// exceed [MaxRequestFiles] in total.
+func checkFiles(files []bus.RepositoryFile) error {
+	if n := len(files); n > bus.MaxRepositoryFiles {
+		return bus.Errorf(bus.KindInvalid, "%d files in the request, at most %d allowed", n, bus.MaxRepositoryFiles)
+	}
+	left := int64(MaxRequestFiles)
+	for _, f := range files {
+		if f.Size < 1 {
+			return bus.Errorf(bus.KindInvalid, "file %s of the request has %d bytes; leave out empty files", f.SHA256, f.Size)
+		}
+		left -= f.Size
+		if left < 0 {
+			return bus.Errorf(bus.KindInvalid, "the files of the request have more than %d MiB together; give large sources a URL", MaxRequestFiles>>20)
+		}
+	}
+	return nil
+}
+
+// filesUntil returns the time until which the files of a release with the given deadline
+// are kept.
+func filesUntil(s *policy.Suite, deadline attest.Time) attest.Time {
+	return deadline.Add(cmp.Or(s.KeepPackages.Duration(), RequestFilesStay))
+}
+
+// withTask adds the release's task to reply, if wanted is true. The task is the publisher's
+// request and the opening, the coordinator's statement that starts the release. Both are
+// logged, so every client may have them. For a request without a release, it adds only the
+// request.
+func (c *Coordinator) withTask(ctx context.Context, reply bus.StatusReply, wanted bool) bus.StatusReply {
+	if !wanted || reply.Release == nil {
+		return reply
+	}
+	// A request without a release is shown with its own digest as the release ID.
+	if reply.Release.Release == reply.Release.Request {
+		s, err := c.store.Request(ctx, reply.Release.Request)
+		if err != nil {
+			return bus.StatusReply{Error: toBusError(err)}
+		}
+		reply.Task = &bus.Task{Request: s.Envelope}
+		return reply
+	}
+	release, err := c.store.Release(ctx, reply.Release.Release)
+	if err != nil {
+		return bus.StatusReply{Error: toBusError(err)}
+	}
+	reply.Task = &bus.Task{Opening: release.Opening, Request: release.Body}
+	return reply
+}
+
+// topicQueue names the loop of [Coordinator.openQueued]. [TopicEvaluate] and [TopicEvents]
+// wake it, because votes and state changes can make room for another release.
+const topicQueue Topic = "queue"
+
+// storeRequest stores s. If s joins the queue, storeRequest advances the queue at once
+// instead of waiting for the queue's loop.
+//
+// If the request already has a release, it returns that as newest. If the request must stay
+// in the queue, waits is true. If neither is set, the caller must open the request.
+func (c *Coordinator) storeRequest(ctx context.Context, s Submission, quota int, urgent bool) (newest *Release, waits bool, err error) {
+	newest, queued, err := c.store.Enqueue(ctx, s, quota, urgent)
+	if err != nil || !queued {
+		return newest, false, err
+	}
+	// The request is queued, but there may be room for it now, and then the publisher
+	// should get the release in the reply. The request must not overtake others, so dequeue
+	// in the usual order until its turn comes, up to openBatch requests.
+	for range openBatch {
+		next, err := c.dequeue(ctx)
+		if err != nil {
+			return nil, false, err
+		}
+		// There is no more room, or the queue is empty.
+		if next == nil {
+			break
+		}
+		// It is this request's turn. It has left the queue, and the caller opens it.
+		if next.Digest == s.Digest {
+			return nil, false, nil
+		}
+		// Another request was ahead. It has left the queue, so it must be opened here.
+		if err := c.openOrAbandon(ctx, *next, 1); err != nil { // openNext retries it
+			c.log.WarnContext(ctx, "opening a queued request failed, retrying", slog.Any("request", next.Digest), slog.Any("reason", err))
+			break
+		}
+	}
+	// A queue loop or another submission may have dequeued the request meanwhile. Then
+	// waits is false and the caller opens it too, but the store keeps only one of the two
+	// openings.
+	waits, err = c.store.IsQueued(ctx, s.Digest)
+	return nil, waits, err
+}
+
+// openQueued dequeues requests one at a time and opens attempt 1 of each, until the queue
+// is empty or no request has room. A request that the policy no longer admits is ended
+// instead of opened.
+func (c *Coordinator) openQueued(ctx context.Context) error {
+	for {
+		next, err := c.dequeue(ctx)
+		if err != nil || next == nil {
+			return err
+		}
+		if err := c.openOrAbandon(ctx, *next, 1); err != nil {
+			return err
+		}
+	}
+}
+
+// dequeue removes the next request from the queue and returns it, or returns nil if no
+// request can be opened now. The caller must pass the request to
+// [Coordinator.openOrAbandon], or open it itself.
+func (c *Coordinator) dequeue(ctx context.Context) (*Submission, error) {
+	return c.store.Dequeue(ctx, openGracePeriod, func(s backlog.State) (backlog.Head, bool) {
+		// This callback runs while the store holds the lock of the queue.
+		version := c.trust.Newest()
+		// Nothing can be opened without a policy in force, so all requests keep their
+		// places.
+		if version.InForce(attest.At(time.Now())) != nil {
+			return backlog.Head{}, false
+		}
+		// Next lets suites and publishers take turns. It picks the first request whose
+		// publisher is below the usable part of its quota, and for which enough operators
+		// have room. It also picks a request that the policy no longer admits, for example
+		// because its suite is gone, so that the caller ends it.
+		return s.Next(version)
+	})
+}
+
+// urgentFor handles the query [bus.StatusRequest].UrgentFor, by which a rebuilder learns
+// which tasks to build first.
+func (c *Coordinator) urgentFor(ctx context.Context, rebuilder string) bus.StatusReply {
+	urgent, err := c.store.UrgentFor(ctx, rebuilder)
+	return bus.StatusReply{Urgent: urgent, Error: toBusError(err)}
+}
+
+// withdrawRequest handles a verified withdrawal whose Release field is the digest of a
+// request. That is the only name that a queued request has.
+//
+// The log accepts withdrawals of releases, but not of requests. So withdrawRequest stops
+// the request in the store, and then opens it as a release that is withdrawn from its
+// start. The author's command then signs a second withdrawal, of that release, which is
+// logged. If the request cannot be opened, it stays stopped without a log entry.
+func (c *Coordinator) withdrawRequest(ctx context.Context, w attest.Withdrawal) error {
+	s, err := c.store.Request(ctx, w.Release)
+	if err != nil {
+		return err
+	}
+	if w.Role == attest.RolePublisher && s.Request.Publisher != w.By {
+		return bus.Errorf(bus.KindDenied, "release was requested by another publisher than %q", w.By)
+	}
+	// Stop the request first, so that the release that is opened below is never built.
+	err = c.store.WithdrawRequest(ctx, s.Digest, w.Reason)
+	if errors.Is(err, ErrTooLate) {
+		return c.alreadyOpenedError(ctx, s.Digest)
+	}
+	if err != nil {
+		return err
+	}
+	c.log.WarnContext(ctx, "request withdrawn", slog.Any("request", s.Digest), slog.Any("role", w.Role), slog.Any("by", w.By), slog.Any("reason", w.Reason))
+	// Create the release that the second withdrawal can name. The request is stopped
+	// whether or not that succeeds.
+	if c.checkStillAdmitted(s) != nil {
+		return nil //nolint:nilerr // no coordinator may open it, and it stays stopped
+	}
+	if _, _, err := c.openAttempt(ctx, s, 1); err != nil && !errors.Is(err, ErrTooLate) {
+		c.log.WarnContext(ctx, "a withdrawn request has no release that the log could show", slog.Any("request", s.Digest), slog.Any("reason", err))
+	}
+	return nil
+}
+
+// alreadyOpenedError returns the error for a withdrawal of a request that came too late. It
+// names the release to withdraw instead.
+func (c *Coordinator) alreadyOpenedError(ctx context.Context, request attest.Digest) error {
+	newest, err := c.reader.NewestOf(ctx, request)
+	if err != nil {
+		return err
+	}
+	return bus.Errorf(bus.KindConflict, "this request was opened as release %v; withdraw that release", newest)
 }

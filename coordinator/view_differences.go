@@ -11,8 +11,11 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/builddiff"
+	"github.com/reprosign/reprosign/internal/release/reason"
 )
 
 // BuildView is a rebuilder's build of a release, as its statement describes it.
@@ -322,4 +325,237 @@ func environmentRows(builds []BuildView) []bus.EnvironmentRow {
 		return 1
 	})
 	return rows
+}
+
+// These limit how long the upload of a file is still expected.
+const (
+	// requestWait applies to a file that is not yet assigned to a rebuilder. A rebuilder
+	// polls for wanted files within seconds after its build.
+	requestWait = 30 * time.Second
+	// uploadWait applies to an assigned file. The rebuilder may have to download it first.
+	uploadWait = 10 * time.Minute
+)
+
+// These are parts of the messages that tell a user why two versions of a differing file
+// were not compared with diffoscope.
+const (
+	valueNotCompared = "The files are equal, but the derived value %s is not. A rebuilder is faulty or was changed; tell the operators."
+	claimNotCompared = "The coordinators have only the digests of the publisher's files, so only the publisher can compare the files. " +
+		"There, reprosign explain FILE lists the members that differ."
+	agentsUpload = "Rebuilders ask every ten minutes what to upload, if they run a current version with the setting explain. " +
+		"They keep a build for a week after its deadline; after that, request the release again."
+	nobodyCompares = "The files that differ are stored, but no rebuilder compares files. Install the package diffoscope-minimal on a rebuilder's machine. " +
+		"reprosign-rebuilder check then says whether its configuration and sandbox allow it."
+)
+
+// storedFile returns the digest and size of the stored file with the given kind and name,
+// or nil. An empty name matches any name.
+func (x Explained) storedFile(kind, name string) *bus.LogOf {
+	for _, f := range x.Files {
+		if f.Kind == kind && f.Stored && (name == "" || f.Name == name) {
+			return &bus.LogOf{SHA256: f.SHA256, Size: f.Size}
+		}
+	}
+	return nil
+}
+
+// version returns the entry for the artifact with the given name and digest, preferring a
+// stored one. It returns the zero value if that version was not requested.
+func (x Explained) version(name string, sha256 attest.Digest) (found BuildFileView) {
+	for _, f := range x.Files {
+		if f.Name == name && f.SHA256 == sha256 && f.Kind != bus.FileBuildInfo && !found.Stored {
+			found = f
+		}
+	}
+	return found
+}
+
+// notCompared explains why some versions in files lack a comparison. The versions of a
+// file are the different contents that were built or published under its name. Each
+// should be compared with the first version.
+//
+// reason describes one version without a comparison, preferably one whose comparison is
+// not expected any more. It is empty if no comparison is missing. pending reports whether
+// any comparison is expected soon.
+func (x Explained) notCompared(files []bus.DifferingFile) (reason string, pending bool) {
+	var waiting string
+	for _, f := range files {
+		for _, v := range f.Versions[1:] {
+			switch why, soon := x.whyNotCompared(f, v); {
+			case soon && waiting == "":
+				waiting = why
+			case !soon && reason == "":
+				reason = why
+			}
+		}
+	}
+	reason = cmp.Or(reason, waiting)
+	return reason, waiting != ""
+}
+
+// whyNotCompared returns the reason why version v of f is not compared with the first
+// version, and whether the comparison is expected soon. reason is empty if the comparison
+// is available.
+func (x Explained) whyNotCompared(f bus.DifferingFile, v bus.FileVersion) (reason string, soon bool) {
+	pair := []bus.FileVersion{f.Versions[0], v}
+	prefix := artifactname.Short(f.Name) + " is not compared. "
+	if i := slices.IndexFunc(pair, hasBadSize); i >= 0 {
+		return prefix + fmt.Sprintf("Its version %s has %d bytes; rebuilders compare files of 1 byte to %d MiB. An operator can run diffoscope on the file in the rebuilder's spool.",
+			pair[i].Letter, pair[i].Size, bus.MaxOutput>>20), false
+	}
+	i := slices.IndexFunc(f.Comparisons, func(c bus.ComparisonOf) bool { return c.First == v.Letter || c.Second == v.Letter })
+	switch {
+	// The comparison has finished.
+	case i >= 0 && f.Comparisons[i].Outcome != "":
+		return whyNoText(prefix, f.Comparisons[i]), false
+	// The comparison is listed as wanted, but has not been made yet.
+	case i >= 0:
+		return x.whyPending(f.Name, pair)
+	// The wanted comparisons have been listed, and this one exceeded the limits.
+	case x.Listed:
+		return prefix + fmt.Sprintf("A release gets at most %d comparisons, of %d GiB together.", maxPairs, MaxReleaseFiles>>30), false
+	// Nothing is listed until a rebuilder polls. The release has just ended, so one may
+	// still do that.
+	case x.Ended < requestWait:
+		return "Waiting for the rebuilders to upload " + artifactname.Short(f.Name) + ".", true
+	}
+	return prefix + "No rebuilder has offered its build. " + agentsUpload, false
+}
+
+// whyNoText returns prefix followed by the reason why the finished comparison c has no
+// usable text, or "" if it has one.
+func whyNoText(prefix string, c bus.ComparisonOf) string {
+	switch {
+	case c.Outcome == bus.ComparisonTimeout:
+		return prefix + "diffoscope did not end in time on rebuilder " + c.MadeBy + ". Run it yourself on both versions."
+	case c.Outcome == bus.ComparisonFailed && c.Size > 0:
+		return prefix + "diffoscope failed on rebuilder " + c.MadeBy + "; its output says why."
+	case c.Outcome == bus.ComparisonFailed:
+		return prefix + "Rebuilders tried it three times without a result; the log of rebuilder " + c.MadeBy + " says why."
+	case c.Size == 0:
+		return prefix + "Its comparison was removed to make room for newer ones."
+	}
+	return ""
+}
+
+// whyPending returns the reason why the listed comparison of pair has not been made yet,
+// and whether it is expected soon.
+func (x Explained) whyPending(name string, pair []bus.FileVersion) (reason string, soon bool) {
+	prefix, waiting := artifactname.Short(name)+" is not compared. ", ""
+	for _, v := range pair {
+		which := "version " + v.Letter
+		if len(v.Rebuilders) == 0 {
+			which = "the published file"
+		}
+		switch f := x.version(name, v.SHA256); {
+		case f.Stored:
+		case f.Dropped:
+			return prefix + "It was removed to make room for newer files.", false
+		// The upload is assigned and still expected, or may be assigned soon.
+		case f.Requested && f.Idle < uploadWait, f.Problem == "" && f.Idle < requestWait:
+			waiting = "Waiting for a rebuilder to upload " + which + " of " + artifactname.Short(name) + "."
+		case f.Problem != "":
+			return prefix + fmt.Sprintf("Rebuilder %s could not upload %s: %s.", f.FailedBy, which, strings.TrimSuffix(words.Plain(f.Problem), ".")), false
+		default:
+			return prefix + "No rebuilder has uploaded " + which + ". " + agentsUpload, false
+		}
+	}
+	switch {
+	case waiting != "":
+		return waiting, true
+	// Both versions are stored, and a rebuilder has recently offered to compare files.
+	case x.Comparing:
+		return fmt.Sprintf("Waiting for a rebuilder to compare %s. A large file takes minutes, and an interrupted comparison is repeated after %d hours.",
+			name, comparisonLease/time.Hour), true
+	}
+	return prefix + nobodyCompares, false
+}
+
+// setLikelyCause draws a conclusion for the user from d, the differences between the builds
+// of a release, and from the comparisons that diffoscope has made of its files. It sets
+// d.RetryUseless and, as far as they are known, d.Cause, d.CauseCode and d.Advice.
+func setLikelyCause(d *bus.Differences, comparisons []ComparisonView) {
+	var kind builddiff.CauseKind
+	// Prefer a cause that diffoscope has found. c has the cause only as text, so its kind
+	// is looked up in comparisons.
+	if f, c := leadingComparison(d.Files); c.Cause != "" {
+		kind = comparisons[slices.IndexFunc(comparisons, func(v ComparisonView) bool { return v.Number == c.Number })].Cause.Kind
+		d.Cause, d.Advice = causeOf(d.Files, f, c), kind.Advice(slices.ContainsFunc(f.Versions, onlyPublished))
+		// A cause without a known kind gets the general code.
+		d.CauseCode = cmp.Or(bus.Code(kind), bus.CodeOther)
+	} else if i := slices.IndexFunc(d.Files, func(f bus.DifferingFile) bool { return len(f.Versions) == 1 }); i >= 0 {
+		// No comparison has a cause, but this file has one version, so it differs only in
+		// that some builds lack it.
+		f := d.Files[i]
+		d.Cause = artifactname.Short(f.Name) + " was not built by " + strings.Join(reason.OperatorsOf(d.Builds).Names(f.Absent), ", ") + "."
+	}
+	d.RetryUseless = retryUseless(d, kind)
+}
+
+// leadingComparison returns the first comparison that has a cause, and its file. It picks a
+// package of debug symbols only if no other file has a cause, because debug symbols differ
+// whenever their package does, and are less informative.
+func leadingComparison(files []bus.DifferingFile) (file bus.DifferingFile, found bus.ComparisonOf) {
+	for _, f := range files {
+		for _, c := range f.Comparisons {
+			if c.Cause != "" && (found.Cause == "" || isDebug(file.Name) && !isDebug(f.Name)) {
+				file, found = f, c
+			}
+		}
+	}
+	return file, found
+}
+
+func isDebug(name string) bool {
+	return strings.Contains(name, "-dbgsym_") || strings.Contains(name, "-debug-")
+}
+
+// causeOf phrases the cause of comparison c for the whole release. If there are other
+// differences, the text names the file f and, if necessary, the two compared versions.
+func causeOf(files []bus.DifferingFile, f bus.DifferingFile, c bus.ComparisonOf) string {
+	text, which := c.Cause, f.Name
+	if len(f.Versions) > 2 {
+		which += ", versions " + c.First + " and " + c.Second
+	}
+	if len(files) > 1 || len(f.Versions) > 2 || len(f.Absent) > 0 {
+		text = which + ": " + text
+	}
+	if len(files) > 1 {
+		text += " The release has " + words.Count(len(files)-1, "more differing file") + "."
+	}
+	return text
+}
+
+// onlyPublished reports whether no rebuilder built v, one variant of a file's content, so
+// that only the publisher has it.
+func onlyPublished(v bus.FileVersion) bool { return len(v.Rebuilders) == 0 }
+
+// retryUseless reports whether the same request would probably end in the same way. kind is
+// the leading cause of the differences, if known. A retry uses the same source and the same
+// build environment, so it helps only against faults of machines.
+func retryUseless(d *bus.Differences, kind builddiff.CauseKind) bool {
+	var built, failed, differ int
+	for _, b := range d.Builds {
+		switch {
+		case b.Outcome == attest.BuildFailed:
+			failed++
+		case b.Outcome == attest.Built && b.View == string(policy.ViewDiffers):
+			built, differ = built+1, differ+1
+		case b.Outcome == attest.Built:
+			built++
+		}
+	}
+	switch {
+	// Nobody built files. A retry is useless if each rebuilder that reported says that
+	// the build itself failed, and not its machine.
+	case built == 0:
+		return failed > 0 && failed == len(d.Builds)
+	case len(d.Files) == 0: // the builds are equal, so they can differ only from the publisher's own build
+		return differ > 0
+	// No rebuilder reproduced a file that is already published.
+	case slices.ContainsFunc(d.Files, func(f bus.DifferingFile) bool { return slices.ContainsFunc(f.Versions, onlyPublished) }):
+		return true
+	}
+	// An operator can change a machine's tools, but not what the source records about its build.
+	return kind == builddiff.CauseDate || kind == builddiff.CauseFileOrder || kind == builddiff.CauseLineOrder
 }

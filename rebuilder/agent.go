@@ -58,12 +58,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/base/sshagent"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/metric"
 	"github.com/reprosign/reprosign/rebuilder/backend"
 	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -356,3 +359,134 @@ func (a *Agent) cleanLoop(ctx context.Context) error {
 		}
 	}
 }
+
+// keyCheckTime limits the request for newer policies in [Agent.CheckKey].
+const keyCheckTime = 5 * time.Second
+
+// CheckKey returns an error if the newest policy lists the agent's rebuilder with a key
+// other than the agent's. The agent leaves the tasks under such a policy on the bus, for an
+// agent with the right key. It is not an error if the policy does not list the rebuilder.
+func (a *Agent) CheckKey(ctx context.Context) error {
+	if a.checkKeyIn(a.Trust.Newest()) == nil {
+		return nil
+	}
+	// The agent's key may be in a newer policy that it has not fetched yet.
+	ctx, cancel := context.WithTimeout(ctx, keyCheckTime)
+	defer cancel()
+	if err := a.refreshPolicies(ctx); err != nil {
+		a.Log.DebugContext(ctx, "asking for newer policies failed", slog.Any("reason", err))
+	}
+	return a.checkKeyIn(a.Trust.Newest())
+}
+
+// checkKeyIn is like [Agent.CheckKey], but checks only p.
+func (a *Agent) checkKeyIn(p *policy.Version) error {
+	if r, err := p.Rebuilder(a.Name); err == nil && r.Key.String() != a.Key.VerifierKey.String() {
+		return fmt.Errorf("policy %d has the key %v for rebuilder %s, but its configuration has %v; correct the setting key and restart the rebuilder",
+			p.Serial, r.Key, a.Name, a.Key.VerifierKey)
+	}
+	return nil
+}
+
+// withKey calls sign, and retries while the key in ssh-agent is unavailable, so that a
+// finished build is not lost. It gives up with a [backend.Fault] when ctx is done, when the
+// release of j is withdrawn or expires, or at the time until.
+func (a *Agent) withKey(ctx context.Context, j *job, until time.Time, sign func() error) error {
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	// Copy the agent's initial backoff state.
+	pauses := a.resubscribe
+	for {
+		err := sign()
+		if !errors.Is(err, sshagent.ErrUnavailable) {
+			return err
+		}
+		a.metrics.failures.WithLabelValues("key").Inc()
+		a.Log.WarnContext(ctx, "waiting for ssh-agent to sign the outcome", slog.Any("release", j.id), slog.Any("reason", err), slog.Time("until", until))
+		if retry.Sleep(ctx, pauses.Next()) != nil || a.ended(ctx, j.id) {
+			return backend.Fault(attest.CauseOther, "keep the key available in ssh-agent", err)
+		}
+	}
+}
+
+// halt records that an agent has stopped building and signing, because the admins signed a
+// policy that this program cannot read. That policy is stored in the spool, the agent's
+// state directory, so the halt survives a restart.
+type halt struct {
+	once sync.Once
+	done chan struct{} // closed once why is set
+	why  error
+}
+
+// halt stops all work, until a newer version of the program is started on the spool.
+func (a *Agent) halt(why error) {
+	a.halted.once.Do(func() {
+		a.halted.why = why
+		close(a.halted.done)
+		a.metrics.halted.Set(1)
+		a.Log.Error("halted, nothing is built or signed", slog.Any("reason", why))
+	})
+}
+
+// Ready returns nil, or the reason why the agent has halted.
+func (a *Agent) Ready(context.Context) error {
+	select {
+	case <-a.halted.done:
+		return a.halted.why
+	default:
+		return nil
+	}
+}
+
+// untilHalted blocks until ctx ends or the agent halts. On a halt, it calls endBuilds and
+// returns the reason.
+func (a *Agent) untilHalted(ctx context.Context, endBuilds func()) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-a.halted.done:
+		endBuilds()
+		return a.halted.why
+	}
+}
+
+// metrics holds the agent's Prometheus metrics.
+type metrics struct {
+	*metric.Set
+
+	tasks, builds, unbuilt, faults, receipts, failures, filesUploaded *prometheus.CounterVec
+
+	building                                            *prometheus.GaugeVec
+	resent, complaints, alarms                          prometheus.Counter
+	unacknowledged, unpublishedComplaints, read, halted prometheus.Gauge
+	duration                                            prometheus.Observer
+}
+
+func newMetrics() *metrics {
+	set := &metric.Set{Subsystem: "rebuilder"}
+	return &metrics{
+		Set:    set,
+		tasks:  set.CounterVec("tasks_total", "Tasks that were not built, by result: refused, dropped or reused. Alarm on refused.", "result"),
+		builds: set.CounterVec("builds_total", "Builds ended, by signed outcome.", "outcome"),
+		unbuilt: set.CounterVec("builds_without_artifacts_total",
+			"Builds without artifacts, by cause: source and contradiction are faults of the package, the others of this machine. The log names the packages.", "cause"),
+		faults:   set.CounterVec("faults_total", "Builds that failed because of a fault of this machine, by cause. Alarm when it grows: the log says what to do.", "cause"),
+		receipts: set.CounterVec("receipts_total", "Statements acknowledged by the coordinator: received or rejected. Alarm on rejected.", "kind"),
+		failures: set.CounterVec("failures_total",
+			"Failed operations that are retried or ignored: subscriptions, receipts, policies, the log, complaints, a key in ssh-agent, the spool, uploads of build files.", "what"),
+		filesUploaded:         set.CounterVec("files_brought_total", "Files that were uploaded to the coordinators: of differing or failed builds, and for publishers.", "kind"),
+		building:              set.GaugeVec("building_since_seconds", "Start time of each running build.", "release", "source", "version"),
+		resent:                set.Counter("statements_resent_total", "Statements resent because no receipt arrived."),
+		unacknowledged:        set.Gauge("statements_unacknowledged", "Statements in the spool without receipt. Alarm when it does not fall."),
+		complaints:            set.Counter("complaints_total", "Complaints signed: a decision lacks a statement that a receipt calls counted. Alarm on any."),
+		unpublishedComplaints: set.Gauge("complaints_unpublished", "Complaints in the spool that the log does not show. Alarm when it does not fall: publish them yourself."),
+		alarms:                set.Counter("log_alarms_total", "Inconsistencies and invalid entries found in the log. Alarm on any."),
+		read:                  set.Gauge("log_entries_read", "How far the log was read and compared with a checkpoint. Alarm when it stays behind the log's size."),
+		halted:                set.Gauge("halted", "1 while the rebuilder builds and signs nothing, since the admins signed a policy that this program cannot read. Alarm on 1."),
+		duration: set.Histogram("build_seconds", "Duration of builds.",
+			prometheus.ExponentialBuckets(1, 3, 10)),
+	}
+}
+
+// Collectors returns the agent's metrics.
+func (a *Agent) Collectors() []prometheus.Collector { return a.metrics.Collectors() }

@@ -6,15 +6,19 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/sshagent"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/rebuilder/backend"
 )
 
 // embargoWait is how long a run waits for its releases to be logged, which ends their
@@ -235,3 +239,360 @@ func (r *run) countTask(count *int, what, format string, args ...any) {
 		r.reportLine(what + ": " + fmt.Sprintf(format, args...))
 	}
 }
+
+// redeliveryTime is how long the bus needs to redeliver the tasks of an agent (one process
+// of a rebuilder) that died, plus a margin.
+const redeliveryTime = bus.AckWait + 5*time.Second
+
+// heldTask is a task that this run has leased from the bus. The run renews the lease until
+// it acknowledges or returns the task. If the lease runs out, the bus may deliver the task
+// to another agent.
+type heldTask struct {
+	bus.TaskMessage
+
+	// stopExtending stops renewing the task's acknowledgement deadline on the bus.
+	stopExtending func()
+}
+
+// queue hands out tasks to the build slots of a run, which is one call to [Agent.Once]. It
+// takes the tasks from the bus and reorders them. It keeps holding a task that the run
+// could not finish, so that the run does not try that task again.
+type queue struct {
+	*run
+
+	// redeliveryDeadline is when the run stops waiting for tasks that are held elsewhere,
+	// and assumes that their agent is alive.
+	redeliveryDeadline time.Time
+	held               atomic.Int64 // number of tasks that this run holds
+
+	// taking serializes calls to next, and guards the four fields below.
+	taking sync.Mutex
+	// redelivered holds the tasks that the bus had delivered before, such as to an earlier
+	// run. One of them may crash the machine each time, so they come after the new tasks,
+	// and in random order.
+	redelivered   []heldTask
+	late          []heldTask // tasks of releases whose outcome is already settled; they come last
+	heldElsewhere int        // tasks that other agents held at the last check
+	waitLogged    bool       // the wait for those tasks has been logged
+
+	mu        sync.Mutex
+	postponed []heldTask // held until the run ends, or the bus would deliver them to it again
+}
+
+// next returns a task, or nil if none is left. Open releases come before decided ones.
+func (q *queue) next(ctx context.Context) (*heldTask, error) {
+	q.taking.Lock()
+	defer q.taking.Unlock()
+	for {
+		task, err := q.nextUnsorted(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if task == nil {
+			return takeAny(&q.late), nil
+		}
+		if !isDecided(q.status(ctx, task.Opening.Digest())) {
+			return task, nil
+		}
+		q.late = append(q.late, *task)
+	}
+}
+
+// nextUnsorted returns a task, without checking whether its release is decided, or nil if
+// none is available. New tasks come before redelivered ones. If only other agents hold
+// tasks, and this run has none left to do, it waits until redeliveryDeadline in case those
+// agents have died.
+func (q *queue) nextUnsorted(ctx context.Context) (*heldTask, error) {
+	for idle := time.Now(); ctx.Err() == nil; {
+		backlog, err := q.Bus.Backlog(ctx, q.Name)
+		if err != nil {
+			return nil, err
+		}
+		// Delivered counts all tasks that are delivered and not acknowledged, including
+		// those that this run holds.
+		q.heldElsewhere = max(backlog.Delivered-int(q.held.Load()), 0)
+		// The bus has nothing more for this run, so continue with the tasks that it set
+		// aside.
+		if backlog.New+q.heldElsewhere == 0 {
+			return takeAny(&q.redelivered), nil
+		}
+		m, err := q.Bus.TakeTask(ctx, q.Name)
+		if err != nil {
+			return nil, err
+		}
+		if m != nil {
+			q.held.Add(1)
+			task := heldTask{*m, keepTaskAlive(*m)}
+			if !m.Redelivered {
+				return &task, nil
+			}
+			q.redelivered, idle = append(q.redelivered, task), time.Now()
+			continue
+		}
+		// The bus counts tasks, but delivered none. A case that does not return asks
+		// again; TakeTask waits for a moment each time.
+		switch waited := time.Since(idle); {
+		case backlog.New > 0 && waited > q.Patience:
+			return nil, bus.Errorf(bus.KindUnavailable, "the bus has tasks for rebuilder %s, but delivered none within %v", q.Name, q.Patience)
+		// New tasks are waiting, so request one again.
+		case backlog.New > 0:
+		// There is other work, so do not wait. If only late tasks remain, this returns nil,
+		// and next picks one of them.
+		case len(q.redelivered)+len(q.late) > 0:
+			return takeAny(&q.redelivered), nil
+		case waited < time.Second: // the bus counts acknowledgements a moment after it gets them
+		case time.Now().After(q.redeliveryDeadline):
+			return nil, nil
+		case !q.waitLogged:
+			q.waitLogged = true
+			q.Log.InfoContext(ctx, "waiting for tasks that another run holds, in case it was killed",
+				slog.Int("tasks", q.heldElsewhere), slog.Duration("limit", time.Until(q.redeliveryDeadline).Round(time.Second)))
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// takeAny removes a random task, and returns nil if there is none.
+func takeAny(from *[]heldTask) *heldTask {
+	tasks := *from
+	if len(tasks) == 0 {
+		return nil
+	}
+	i, last := rand.N(len(tasks)), len(tasks)-1 //nolint:gosec // no secret depends on the order
+	task := tasks[i]
+	tasks[i] = tasks[last]
+	*from = tasks[:last]
+	return &task
+}
+
+// done acknowledges task, so that the bus does not deliver it again.
+func (q *queue) done(task *heldTask) {
+	task.stopExtending()
+	task.Done()
+	q.held.Add(-1)
+}
+
+// postpone leaves a task to the next run.
+func (q *queue) postpone(task *heldTask) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.postponed = append(q.postponed, *task)
+}
+
+// close returns the unfinished tasks to the bus, so that the next run gets them at once.
+func (q *queue) close() {
+	for _, task := range slices.Concat(q.redelivered, q.late, q.postponed) {
+		task.stopExtending()
+		task.Later(0)
+	}
+}
+
+// String describes the job's release for messages.
+func (j *job) String() string {
+	return fmt.Sprintf("release %s (%s %s %s)", j.id.Short(), j.request.Source, j.request.Version, j.request.Architecture)
+}
+
+// runTask processes one task as far as this run, one call to [Agent.Once], can. taskDone is
+// true if no later run should get the task. An error ends the run. Canceling ctx cancels a
+// running build, but the statement about a finished build is still delivered.
+func (r *run) runTask(ctx context.Context, task bus.Task) (taskDone bool, err error) {
+	j, err := r.verifyTask(ctx, task)
+	if _, later := errors.AsType[*retryLaterError](err); later {
+		return false, err
+	}
+	if err != nil {
+		r.countTask(&r.summary.Skipped, "release "+task.Opening.Digest().Short(), "skipped: %v", err)
+		return true, nil
+	}
+	r.awaitReservation(j) // a concurrent task may be building an earlier attempt, whose result can be reused
+	defer r.freeRequest(j.opening.Request)
+	taskDone, err = r.deliverFinalStatement(ctx, j)
+	switch {
+	case errors.Is(err, errEnded):
+		r.countTask(&r.summary.Skipped, j.String(), "skipped: it was withdrawn or has expired")
+		return true, r.drop(ctx, j.id, err)
+	case errors.Is(err, errNoTime), errors.Is(err, errOutlived):
+		r.countTask(&r.summary.Skipped, j.String(), "skipped: %v", err)
+		return true, r.drop(ctx, j.id, err)
+	case errors.Is(err, errAnswered):
+		r.countTask(&r.summary.Answered, j.String(), "answered by another run")
+		return true, nil
+	case bus.KindOf(err) == bus.KindNotFound:
+		r.countTask(&r.summary.Skipped, j.String(), "skipped: the coordinator does not know it, or it is over")
+		return true, r.Spool.abandon(j.id)
+	case errors.Is(err, errForeignDeposit):
+		r.countTask(&r.summary.Failed, j.String(), "not answered: %v", err)
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("%v: %w", j, err)
+	}
+	// Upload the outputs now, because the process may be killed during its next build. The
+	// end of the run tries again, and reports errors. Leaving tells the coordinator that
+	// this process may not be running when a publisher wants the files.
+	if built, _ := r.Spool.has(j.id, outputsDir); built && taskDone {
+		if err := r.offer(ctx, bus.Offer{Release: j.id, Leaving: true}); err != nil {
+			r.Log.WarnContext(ctx, "uploading outputs failed, retrying at the end of the run", slog.Any("release", j.id), slog.Any("reason", err))
+		}
+	}
+	return taskDone, nil
+}
+
+// deliverFinalStatement delivers the rebuilder's one final statement about j's release: its
+// vote, or its report that the build failed or timed out. taskDone is false if the task
+// must be left to the next run. Canceling buildCtx cancels the build, but not the delivery.
+//
+// A run may start with an empty spool (its directory of tasks and statements). So each
+// final statement is first deposited: the coordinator stores an encrypted copy, and the
+// first copy wins. deliverFinalStatement builds only if it finds a final statement neither
+// in the spool nor at the coordinator.
+func (r *run) deliverFinalStatement(buildCtx context.Context, j *job) (taskDone bool, err error) {
+	ctx := context.WithoutCancel(buildCtx)
+	_, hasFinal, err := r.Spool.LastWord(j.id)
+	if err != nil {
+		return false, err
+	}
+	if hasFinal {
+		return r.sendAndReport(ctx, j, "an earlier run")
+	}
+	// The release was withdrawn or has expired, so no statement would count.
+	if r.ended(ctx, j.id) {
+		return false, errEnded
+	}
+	deposit := func(d bus.Deposit) (bus.Deposited, error) { return r.Bus.Deposit(ctx, r.Name, d) }
+	// A deposit without a statement stores nothing, and only queries what the coordinator
+	// has.
+	stored, err := deposit(bus.Deposit{Release: j.id})
+	if err != nil {
+		return false, fmt.Errorf("asking for an earlier statement: %w", err)
+	}
+	isOwnDeposit := false
+	// Adopt the statement that a run has deposited before, or else make one.
+	if hasFinalStatement(stored) {
+		err = r.adoptDeposit(j, stored)
+	} else {
+		isOwnDeposit, err = r.produceAndDeposit(buildCtx, j, deposit)
+	}
+	if fault, ok := errors.AsType[*faultError](err); ok {
+		return false, r.reportFault(ctx, j, fault.report, stored.Faults)
+	}
+	if err != nil {
+		return false, err
+	}
+	if isOwnDeposit {
+		return r.sendAndReport(ctx, j, "this run")
+	}
+	return r.sendAndReport(ctx, j, "another run")
+}
+
+// produceAndDeposit builds j or reuses a result, and then signs and deposits the final
+// statement. isOwnDeposit is false if another run's deposit came first.
+func (r *run) produceAndDeposit(ctx context.Context, j *job, deposit depositFunc) (isOwnDeposit bool, err error) {
+	res, err := r.produce(ctx, j)
+	if _, isFault := errors.AsType[*faultError](err); err == nil || isFault {
+		r.mu.Lock()
+		r.built = append(r.built, j.id)
+		r.mu.Unlock()
+	}
+	if err != nil {
+		return false, err
+	}
+	return r.signAndDeposit(ctx, j, res, time.Now().Add(r.Patience), deposit)
+}
+
+// sendAndReport sends the final statement from the spool unless it has a receipt, and
+// reports it with the coordinator's response. by names the run that made the statement.
+func (r *run) sendAndReport(ctx context.Context, j *job, by string) (taskDone bool, err error) {
+	hasReceipt, err := r.Spool.has(j.id, receiptFile)
+	if err == nil && !hasReceipt {
+		err = r.send(ctx, j.id)
+	}
+	if err != nil {
+		return false, err
+	}
+	v, err := r.Spool.Vote(j.id)
+	if err != nil {
+		return false, err
+	}
+	statement, err := attest.ParseRebuild(v.Envelope.Payload)
+	if err != nil {
+		return false, err
+	}
+	receipt, err := r.Spool.Receipt(j.id)
+	if err != nil {
+		return false, err
+	}
+	if rejection, err := attest.ParseRejection(receipt.Payload); err == nil {
+		r.countTask(&r.summary.Failed, j.String(), "%s in %s; the coordinator rejected the statement: %s", statement.Outcome, by, rejection.Reason)
+	} else {
+		r.countTask(&r.summary.Answered, j.String(), "%s in %s; the coordinator has the statement", statement.Outcome, by)
+	}
+	return true, nil
+}
+
+// reportFault counts a fault of this machine, after which the release is left to the next
+// run, and reports it to the coordinator.
+//
+// reported lists the causes of the faults that the coordinator already has for this
+// release. The coordinator accepts only a few statements per release. So nothing is sent
+// if the list contains this cause or has maxReports entries.
+func (r *run) reportFault(ctx context.Context, j *job, report backend.Report, reported []attest.Cause) error {
+	cause := attest.Cause(report.Environment[attest.EnvironmentCause])
+	r.countTask(&r.summary.Failed, j.String(), "left to the next run after %s (%s): %v; fix: %s",
+		describeCause(cause), cause, report.Err, report.Environment[attest.EnvironmentRemedy])
+	if len(reported) >= maxReports || slices.Contains(reported, cause) {
+		return nil
+	}
+	// The next run may start at any time, so name a retry time before the deadline. A
+	// report without one means that the rebuilder gives up.
+	retryAt := min(attest.At(time.Now().Add(r.Retry)), j.opening.Deadline-1)
+	v := r.signFaultReport(ctx, j, report, retryAt)
+	// If the report was stored in the spool, it is waiting for its receipt there.
+	if r.Spool.Waiting(v.Statement()) {
+		return r.send(ctx, j.id)
+	}
+	if len(v.Data()) > 0 { // the report is not in the spool, whose disk may be full
+		r.publishStatement(ctx, j.id, v)
+	}
+	return nil
+}
+
+// send publishes the spool's statement about release, and waits for its receipt or
+// rejection. It polls for them, because pushed receipts may go to any agent of the
+// rebuilder.
+func (r *run) send(ctx context.Context, release attest.Digest) error {
+	v, err := r.Spool.Message(release)
+	if err != nil {
+		return err
+	}
+	deadline := time.Now().Add(r.Patience)
+	var published time.Time
+	for pauses := (retry.Pauses{First: 10 * time.Millisecond, Longest: time.Second}); ; {
+		if time.Since(published) > resendPause {
+			err = r.Bus.PublishVote(ctx, r.Name, v)
+			if err == nil {
+				published = time.Now()
+			}
+		}
+		if err == nil {
+			err = r.fetchReceipts(ctx, []attest.Digest{v.Statement()})
+		}
+		switch {
+		// fetchReceipts has stored the receipt or rejection.
+		case !r.Spool.Waiting(v.Statement()):
+			return nil
+		// Only an unavailable coordinator is retried, and only until the deadline.
+		case err != nil && (bus.KindOf(err) != bus.KindUnavailable || time.Now().After(deadline)):
+			return fmt.Errorf("delivering the statement: %w", err)
+		case time.Now().After(deadline):
+			return bus.Errorf(bus.KindUnavailable, "the coordinator gave no receipt for the statement within %v", r.Patience)
+		case err != nil:
+			r.Log.WarnContext(ctx, "delivering the statement failed, retrying", slog.Any("release", release), slog.Any("reason", err))
+		}
+		if err = pauses.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// resendPause is how long a run waits for a receipt before it publishes the statement again.
+const resendPause = 10 * time.Second

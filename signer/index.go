@@ -2,6 +2,13 @@ package signer
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"path"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,6 +18,9 @@ import (
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/release/blocked"
+	"github.com/reprosign/reprosign/internal/repo/indexfile"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/verdict"
 	"github.com/reprosign/reprosign/signer/ledger"
 )
 
@@ -213,4 +223,318 @@ func (c *indexCase) evaluate(v ledger.View, requested *repository, earlier earli
 	}
 	result := coverage.Judge(blocked.History{Follower: v.Follower}, q, requested.listing, earlier.decided.listing)
 	return c.refuseRevoked(result, requested)
+}
+
+// decideIndex checks an index against its rule, which says which of its packages need a
+// decision in the log, and returns the verdict. If the index passes and checkOnly is false,
+// the result also contains the signed decision. Packages that break the rule or depend on a
+// stolen key are reported in the verdict, not as an error.
+func (s *Signer) decideIndex(ctx context.Context, request *attest.Envelope, checkOnly bool) (*bus.IndexAnswer, error) {
+	// Verify the request first, so that only a publisher of this index can make the signer
+	// download files.
+	c, err := s.openIndexCase(ctx, request, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	if c.isNewest() && !checkOnly {
+		return nil, refusal(bus.KindConflict, "index %s of %s is decided already, at log entry %d, at the request of another publisher or time",
+			c.rules.Name, c.suite.Name, c.newest.Index)
+	}
+	requested, earlier, err := s.readIndexes(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkHeader(requested, earlier); err != nil {
+		return nil, err
+	}
+	if err := s.downloadSuspectVotes(ctx, c, requested); err != nil {
+		return nil, err
+	}
+
+	// The downloads can take seconds, so the packages are evaluated against a new view of
+	// the log.
+	var result coverage.Result
+	var stolen blocked.StolenPackages
+	previous := c.newest.Statement
+	c, err = s.openIndexCase(ctx, request, nil, func(c *indexCase, v ledger.View) (err error) {
+		if c.newest.Statement != previous {
+			return refusal(bus.KindNotReady, "index %s of %s got another decision in the meantime; retry", c.rules.Name, c.suite.Name)
+		}
+		if err := c.checkNotSignedBefore(v, earlier, checkOnly); err != nil {
+			return err
+		}
+		result = c.evaluate(v, requested, earlier)
+		stolen, err = s.stolenPackages(v, c, requested)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	judged := verdict.Of(c.rules.Rule, result)
+	stolen.RefuseIn(judged)
+	out := &bus.IndexAnswer{Verdict: judged.Message()}
+	// The index does not pass. The verdict says why, and there is no decision.
+	if result.Refused > 0 || len(stolen) > 0 {
+		return out, nil
+	}
+	if err := s.checkCanSign(c, requested.index.Format); err != nil {
+		return nil, err
+	}
+
+	decision := attest.IndexDecision{
+		Signer: s.key.Name(), Request: c.digest, Policy: c.version.Digest, PolicySerial: c.version.Serial,
+		Suite: c.suite.Name, Index: c.rules.Name, File: c.request.File, Rule: c.rules.Rule,
+		// The times of an index's decisions never go backward, even if the signers' clocks
+		// differ.
+		Decided: max(c.at, c.newest.Decision.Decided), Previous: previous,
+		Counts: result.Counts, Removed: result.Removed, Barred: result.Barred,
+	}
+	decision.Date, decision.ValidUntil = requested.index.Dates.Recorded()
+	if checkOnly {
+		// A decision lists the packages that left the index, and can be too long to encode.
+		// A check must report that too.
+		_, err := decision.Encode()
+		return out, err
+	}
+	out.Decision, err = decision.Seal(s.key)
+	if err != nil {
+		return nil, err
+	}
+	// The ledger, the signer's copy of the log, need not verify this signature when it
+	// reads it back.
+	s.ledger.Own(translog.OwnLeaf(out.Decision, s.key.VerifierKey))
+	s.metrics.decisions.Inc()
+	s.logger.InfoContext(ctx, "index decided", slog.String("suite", c.suite.Name), slog.String("index", c.rules.Name),
+		slog.Int("packages", result.Counts.Packages), slog.Int("covered", result.Counts.Covered), slog.Any("decision", out.Decision.Digest()))
+	return out, nil
+}
+
+// isNewest reports whether the newest decision is about the requested file.
+func (c *indexCase) isNewest() bool { return c.decided && c.newest.Decision.File == c.request.File }
+
+// checkNotSignedBefore returns an error if the log reports a signature over the requested
+// file for this index.
+//
+// With checkOnly, there are three special cases:
+//
+//   - The file is the newest index, and is not signed yet. Its decision must still be
+//     valid.
+//   - The file is the newest index, and is signed. That signature is ignored.
+//   - The newest index is pacman's NAME.files. The NAME.db before it is still published
+//     too, so the signature on that decision is ignored.
+func (c *indexCase) checkNotSignedBefore(v ledger.View, earlier earlierIndexes, checkOnly bool) error {
+	var published attest.Digest // the one decision on which the file may have been signed
+	if checkOnly {
+		switch {
+		case c.isNewest() && !c.newest.Signed:
+			// A request for this file would be signed on the existing decision, so that must still hold.
+			_, err := c.validDecision(v, c.newest.Decision)
+			return err
+		case c.isNewest():
+			published = c.newest.Statement
+		case earlier.decided.listing.HasFileLists():
+			published = c.newest.Decision.Previous
+		}
+	}
+	if v.SignedIndex(c.suite.Name, c.rules.Name, c.request.File, published) {
+		return errSignedBefore
+	}
+	return nil
+}
+
+// checkCanSign returns a refusal if the newest policy does not list this signer's statement
+// key, or if the signer has no usable certificate for the index. It avoids a decision that
+// could not be signed.
+func (s *Signer) checkCanSign(c *indexCase, format *indexformat.Format) error {
+	if err := checkStatementKey(s.key, c.version); err != nil {
+		return err
+	}
+	_, err := s.usableCertificates(c.suite.IndexCertificates(c.rules.Name), format.SeveralSigners, c.at)
+	return err
+}
+
+// checkHeader checks that the requested file identifies itself as the next version of this
+// index, for example by its name and date. If the signer accepted another repository's
+// file, the packages of this index would count as removed, and some might not be allowed to
+// return.
+func (c *indexCase) checkHeader(requested *repository, earlier earlierIndexes) error {
+	if err := c.checkIsNextVersion(requested, earlier); err != nil {
+		return refusal(bus.KindDenied, "index %s of %s: %w", c.rules.Name, c.suite.Name, err)
+	}
+	return nil
+}
+
+// checkIsNextVersion runs the checks of [indexCase.checkHeader]. It calls all of them for
+// every format, and a check passes if it does not apply to the format.
+func (c *indexCase) checkIsNextVersion(requested *repository, earlier earlierIndexes) error {
+	index := requested.index
+	if err := index.CheckSignable(); err != nil {
+		return err
+	}
+	if err := index.CheckName(c.rules, earlier.signed.index); err != nil {
+		return err
+	}
+	if err := c.checkFileLists(requested, earlier.decided); err != nil {
+		return err
+	}
+	if err := c.checkArchitecture(requested, earlier.signed); err != nil {
+		return err
+	}
+	// The date must be later than that of the newest decided index, unless that is the
+	// requested index itself.
+	var previousDate attest.Time
+	if c.decided && !c.isNewest() {
+		previousDate = c.newest.Decision.Date
+	}
+	return index.Format.CheckNewDates(index.Dates, c.rules, c.at, previousDate)
+}
+
+// checkFileLists checks pacman's NAME.files, the database that also lists each package's
+// files. It must have the same packages as the previously decided database, its NAME.db. If
+// the policy checks relations (dependencies and similar fields), these must be the same
+// too.
+func (c *indexCase) checkFileLists(requested, decided *repository) error {
+	if !requested.listing.HasFileLists() {
+		return nil
+	}
+	if !requested.listing.SamePackages(decided.listing) {
+		return errors.New("this database has file lists, and other packages than the database before it; have NAME.db signed first, then NAME.files")
+	}
+	if c.rules.Relations && !requested.listing.SameRelations(decided.listing) {
+		return errors.New("this database has file lists, and other relations than the database before it; write NAME.db and NAME.files together")
+	}
+	return nil
+}
+
+// checkArchitecture refuses a database with packages for another architecture than the
+// policy names. If the policy names none, the database must share an architecture with the
+// last signed database, unless either has no architecture-specific packages.
+func (c *indexCase) checkArchitecture(requested, signed *repository) error {
+	have := requested.listing.Architectures()
+	want := c.rules.Architecture
+	if want != "" {
+		for _, architecture := range have {
+			if architecture != want {
+				return fmt.Errorf("the database has packages for %q, but the policy gives this index the architecture %q; %s", architecture, want, indexfile.OtherRepository)
+			}
+		}
+		return nil
+	}
+	before := signed.listing.Architectures()
+	if len(have) == 0 || len(before) == 0 {
+		return nil
+	}
+	for _, architecture := range have {
+		if _, found := slices.BinarySearch(before, architecture); found {
+			return nil
+		}
+	}
+	return fmt.Errorf("the database has packages for %q, but the one before it for %q; %s; to change this one, set its architecture in the policy",
+		have[0], strings.Join(before, ", "), indexfile.OtherRepository)
+}
+
+// readVotesTimeout limits how long one request about an index downloads votes. Once a
+// policy declares a rebuilder's key stolen, the signer must read the votes of earlier
+// releases, to learn which packages needed that key for their quorum. A large index can
+// need the votes of many thousand releases. The next request continues where this one
+// ended.
+const readVotesTimeout = 20 * time.Second
+
+// agreements caches, for each decision whose votes the signer has read, which rebuilders
+// agreed on the release. A logged decision never changes, so entries stay until the process
+// ends.
+type agreements struct {
+	mu         sync.Mutex
+	byDecision map[attest.Digest]blocked.Agreement
+}
+
+func (a *agreements) add(decision attest.Digest, agreement blocked.Agreement) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.byDecision == nil {
+		a.byDecision = map[attest.Digest]blocked.Agreement{}
+	}
+	a.byDecision[decision] = agreement
+}
+
+// findStolenPackages returns the packages of the requested index whose quorum needed a
+// stolen key. For some packages that depends on votes that the signer has not downloaded
+// yet. It returns their releases in unread, keyed by the log index of the decision.
+func (s *Signer) findStolenPackages(v ledger.View, c *indexCase, requested *repository) (stolen blocked.StolenPackages, unread map[int64]translog.Release) {
+	if v.InForce().Stolen == nil {
+		return nil, nil
+	}
+	s.agreements.mu.Lock()
+	defer s.agreements.mu.Unlock()
+	history := blocked.History{Follower: v.Follower}
+	// An index may also list packages that were decided in other suites.
+	suites := append([]string{c.suite.Name}, c.rules.Also...)
+	stolen = blocked.StolenPackages{}
+	unread = map[int64]translog.Release{}
+	for file, sha256 := range requested.listing.Files() {
+		cause, releases := history.StolenVote(suites, path.Base(file), sha256, s.agreements.byDecision)
+		if cause != nil {
+			stolen[file] = *cause
+		}
+		for _, r := range releases {
+			unread[r.Decision.Index] = r
+		}
+	}
+	return stolen, unread
+}
+
+// stolenPackages returns the packages whose quorum needed a stolen key. Call it after
+// [Signer.downloadSuspectVotes]. It returns a retryable refusal if the log has changed
+// since, so that further votes are needed.
+func (s *Signer) stolenPackages(v ledger.View, c *indexCase, requested *repository) (blocked.StolenPackages, error) {
+	stolen, unread := s.findStolenPackages(v, c, requested)
+	if len(unread) > 0 {
+		return nil, refusal(bus.KindNotReady, "%d releases of the index may depend on a stolen key, and the signer has not yet read their votes; retry", len(unread))
+	}
+	return stolen, nil
+}
+
+// downloadSuspectVotes downloads the votes that [Signer.findStolenPackages] lacks for the
+// requested index, and adds the results to s.agreements. The log names votes only by their
+// digests, and the coordinators store them. If a coordinator withholds a vote, the index is
+// not signed.
+func (s *Signer) downloadSuspectVotes(ctx context.Context, c *indexCase, requested *repository) error {
+	if c.version.Stolen == nil {
+		return nil
+	}
+	var unread map[int64]translog.Release
+	err := s.readLog(ctx, nil, func(v ledger.View) { _, unread = s.findStolenPackages(v, c, requested) })
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readVotesTimeout)
+	defer cancel()
+	logIndexes := slices.Sorted(maps.Keys(unread))
+	for len(logIndexes) > 0 {
+		asked := logIndexes[:min(len(logIndexes), bus.MaxVotesOf)]
+		answers, err := s.files.VotesOf(ctx, asked)
+		if err != nil {
+			return refuseWithoutVotes(len(logIndexes), err)
+		}
+		if len(answers) == 0 || len(answers) > len(asked) {
+			return refusal(bus.KindDenied, "the coordinator sent the votes of %d releases, and was asked about %d", len(answers), len(asked))
+		}
+		for i, answer := range answers {
+			r := unread[asked[i]]
+			agreement, err := blocked.ReadAgreement(r, answer.Decision, answer.Votes)
+			if err != nil {
+				return refusal(bus.KindDenied, "release %s of %s may depend on a stolen key, and the coordinator did not send its votes: %w; "+
+					"have other keys confirm it with reprosign submit --again, or remove it from the repository", r.Decision.Release.Short(), r.Source, err)
+			}
+			s.agreements.add(r.Decision.Statement, agreement)
+		}
+		logIndexes = logIndexes[len(answers):]
+	}
+	return nil
+}
+
+// refuseWithoutVotes returns the retryable refusal for a failed download of votes. releases
+// is the number of releases whose votes are still missing.
+func refuseWithoutVotes(releases int, err error) error {
+	return refusal(bus.KindUnavailable, "%d releases of the index may depend on a stolen key, and the signer must first read their votes: %w", releases, err)
 }

@@ -2,10 +2,13 @@ package signer
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/release/blocked"
@@ -261,4 +264,27 @@ func (c *indexCase) checkDecisionMatchesIndex(v ledger.View, requested *reposito
 func (c *indexCase) refuseFalseDecision(fault string) error {
 	return refusal(bus.KindDenied, "the decision about index %s of %s %s; write the index again, and unless the policy changed or relations were voted on meanwhile, "+
 		"treat statement key %q as stolen", c.rules.Name, c.suite.Name, fault, c.newest.Decision.Signer)
+}
+
+// certificatesOfBothPolicies returns the certificates that decidedUnder, the policy of a
+// decision, names for the index, and that the newest policy still names.
+func (c *indexCase) certificatesOfBothPolicies(decidedUnder *policy.Version) ([]policy.Certificate, error) {
+	suiteThen, err := decidedUnder.Suite(c.suite.Name)
+	if err != nil {
+		return nil, err
+	}
+	wasRemoved := func(named policy.Certificate) bool { return c.checkMaySign(c.suite, named.Fingerprint) != nil }
+	return slices.DeleteFunc(suiteThen.IndexCertificates(c.rules.Name), wasRemoved), nil
+}
+
+// checkMaySign refuses a certificate unless the suite names it for this index. The error
+// wraps [indexformat.ErrLaterDate], which tells the publisher to write the index again and
+// so get a decision under the newest policy.
+func (c *indexCase) checkMaySign(suite *policy.Suite, fingerprint string) error {
+	for _, named := range suite.IndexCertificates(c.request.Index) {
+		if named.Fingerprint == fingerprint {
+			return nil
+		}
+	}
+	return fmt.Errorf("certificate %s does not sign index %s; %w", fingerprint, c.request.Index, indexformat.ErrLaterDate)
 }

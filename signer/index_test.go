@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 	"github.com/reprosign/reprosign/signer"
 )
@@ -440,4 +441,265 @@ func TestADatabaseIsNotSignedTwice(t *testing.T) {
 	if reply := b.ask(t, bus.IndexTask{Request: b.request(t, first)}); reply.Error == nil || reply.Error.Kind != bus.KindDenied || !strings.Contains(reply.Error.Message, "signed before") {
 		t.Errorf("the same database after another one: %+v, %+v", reply.Error, reply.Index)
 	}
+}
+
+// wantBothDenied wants the same refusal from a check and from a request.
+func (b *indexBench) wantBothDenied(t *testing.T, text, why string) {
+	t.Helper()
+	for _, check := range []bool{true, false} {
+		wantDenied(t, b.ask(t, bus.IndexTask{Request: b.request(t, text), Check: check}), why)
+	}
+}
+
+func forPacman(p *policy.Policy) { p.Suites[0].Indexes[0].Format = policy.IndexPacman }
+
+func TestAnotherDistributionIsNotSignedAsThisIndex(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport)
+	release := func(names string) string {
+		text := strings.Replace(b.archive.release(b.clock, hello1), "Suite: stable\n", names, 1)
+		b.archive.put(text)
+		return text
+	}
+	b.publishIndex(t, release("Suite: stable\n"))
+	b.wantBothDenied(t, release("Suite: testing\n"), `the previous index file belongs to "stable"`)
+	b.publishIndex(t, release("Suite: stable\nCodename: bookworm\n"))
+	b.wantBothDenied(t, release("Suite: stable\nCodename: trixie\n"), `the previous index file belongs to "bookworm"`)
+	b.wantBothDenied(t, release(""), `the previous index file belongs to "bookworm"`)
+	b.publishIndex(t, release("Suite: oldstable\nCodename: bookworm\n"))
+
+	b.change(t, func(x *policy.Index) { x.PublishedAs = "trixie" })
+	b.wantBothDenied(t, release("Codename: bookworm\n"), `publishes this index as "trixie"`)
+	b.publishIndex(t, release("Suite: stable\nCodename: trixie\n"))
+}
+
+func TestADatabaseOfAnotherArchitectureIsNotSignedAsThisIndex(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport, forPacman)
+	of := func(architecture string) evidencetest.Package {
+		return evidencetest.Package{Name: "hello", Version: "1-1", Architecture: architecture, Content: architecture}
+	}
+	b.publishIndex(t, b.archive.database(t, "", of("x86_64"), world1))
+	b.wantBothDenied(t, b.archive.database(t, "", of("aarch64"), world1), `the one before it for "x86_64"`)
+	b.change(t, func(x *policy.Index) { x.Architecture = "aarch64" })
+	b.wantBothDenied(t, b.archive.database(t, "", of("x86_64")), `the architecture "aarch64"`)
+	b.publishIndex(t, b.archive.database(t, "", of("aarch64"), world1))
+}
+
+func TestFileListsAreSignedOnlyForThePackagesOfTheDatabase(t *testing.T) {
+	const files, why = "%FILES%\nusr/\nusr/bin/hello\n", "other packages than the database before it"
+	b := newIndexBench(t, attest.IndexReport, forPacman)
+	b.wantBothDenied(t, b.archive.databaseWith(t, "", files, hello1), why)
+	database := b.archive.database(t, "", hello1, world1)
+	b.publishIndex(t, database)
+	b.wantBothDenied(t, b.archive.databaseWith(t, "", files, hello1), why)
+	b.wantBothDenied(t, b.archive.databaseWith(t, "", files, hello2, world1), why)
+	b.publishIndex(t, b.archive.databaseWith(t, "", files, world1, hello1))
+	if reply := b.ask(t, bus.IndexTask{Request: b.request(t, database), Check: true}); reply.Error != nil {
+		t.Errorf("a check of the published database: %v", reply.Error)
+	}
+	b.publishIndex(t, b.archive.database(t, "", hello2))
+	b.wantBothDenied(t, database, "signed before")
+}
+
+func TestVersionsInADatabaseAreComparedAsPacmanDoes(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport, forPacman)
+	of := func(version string) string {
+		return b.archive.database(t, "", evidencetest.Package{Name: "hello", Version: version, Content: version})
+	}
+	b.publishIndex(t, of("1.0rc1-1"))
+	b.publishIndex(t, of("1.0-1"))
+	b.wantRefused(t, of("1.0rc2-1"), "hello-1.0rc2-1", "lower than 1.0-1")
+}
+
+// A decision would record this Date as none, and no verifier would accept the evidence.
+func TestAnIndexDatedAtTheUnixEpochIsNotSigned(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport)
+	b.wantBothDenied(t, b.archive.release(0, hello1), "no Date")
+}
+
+// Not parallel: it hides a format, as if only the policy had been taught it.
+func TestAnIndexOfAnUnknownFormatIsNotSigned(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport)
+	request, decision := b.decideIndex(t, b.archive.release(b.clock, hello1))
+	format, err := indexformat.Lookup(policy.IndexApt)
+	testkit.Check(t, err)
+	format.Name = "other"
+	defer func() { format.Name = policy.IndexApt }()
+	wantDenied(t, b.signer.SignIndex(t.Context(), request, decision.Digest()), "unknown index format")
+}
+
+// Its decision would count, although InRelease could never be made.
+func TestAnIndexThatCannotBeSignedAsTextIsNotDecided(t *testing.T) {
+	b := newIndexBench(t, attest.IndexReport)
+	text := strings.TrimSuffix(b.archive.release(b.clock, hello1), "\n")
+	b.archive.put(text)
+	b.wantBothDenied(t, text, "does not end in a line feed")
+}
+
+// In these tests, the coordinator refuses nothing. Two of three operators are a quorum, so the log alone
+// does not show whether a release needed the first rebuilder's key.
+
+const neededTheKey = "its quorum needed the key of rebuilder rebuilder-1"
+
+// ballotBox is an archive that also has the votes of decisions, by their log entries.
+type ballotBox struct {
+	archive
+
+	votes   map[int64]bus.DecidedVotes
+	refuses bool // the coordinator does not know the question for votes
+}
+
+// VotesOf answers about one entry at a time, as a coordinator does if the votes are large.
+func (b *ballotBox) VotesOf(ctx context.Context, entries []int64) ([]bus.DecidedVotes, error) {
+	if b.refuses {
+		return b.archive.VotesOf(ctx, entries)
+	}
+	return []bus.DecidedVotes{b.votes[entries[0]]}, nil
+}
+
+func (b *ballotBox) put(entry int64, decision *attest.Envelope, votes []*attest.Envelope) {
+	d := bus.DecidedVotes{Decision: decision.Payload}
+	for _, vote := range votes {
+		d.Votes = append(d.Votes, vote.Payload)
+	}
+	b.votes[entry] = d
+}
+
+// votingBench is an [indexBench] whose coordinator sends votes.
+type votingBench struct {
+	*indexBench
+
+	box *ballotBox
+}
+
+func newVotingBench(t *testing.T, rule attest.IndexRule) *votingBench {
+	t.Helper()
+	b := &votingBench{indexBench: newIndexBench(t, rule)}
+	b.box = &ballotBox{archive: b.archive, votes: map[int64]bus.DecidedVotes{}}
+	b.box.put(b.release.DecisionIndex, b.release.Decision, b.release.Votes)
+	b.files = b.box
+	b.restart(t)
+	return b
+}
+
+// signedBy logs a signed release of a package on the votes of some rebuilders, and returns the log entry
+// of its decision. The rebuilders in twice have also voted for other bytes.
+func (b *votingBench) signedBy(t *testing.T, p evidencetest.Package, rebuilders []int, twice ...int) int64 {
+	t.Helper()
+	o := b.OpenVersion(t, evidencetest.Suite, p.Name, p.Version, 1)
+	file := evidencetest.File(t, p.FileName(), p.Content)
+	var votes []*attest.Envelope
+	for _, i := range rebuilders {
+		votes = append(votes, o.Vote(t, b.Rebuilders[i], file))
+	}
+	for _, i := range twice {
+		votes = append(votes, o.Vote(t, b.Rebuilders[i], evidencetest.File(t, p.FileName(), "other bytes")))
+	}
+	d := o.Decided(t, b.World, file)
+	d.Votes = nil
+	for _, vote := range votes {
+		d.Votes = append(d.Votes, vote.Digest())
+	}
+	attest.SortDigests(d.Votes)
+	decision, err := d.Seal(b.Signer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	entry := b.Log.Append(t, decision, b.Signer.VerifierKey)
+	made, err := attest.SignaturesMade{
+		Signer: b.Signer.Name(), Release: o.ID, Decision: decision.Digest(), LogIndex: entry,
+		Certificate: b.Certificate.Fingerprint(), Kind: attest.SignatureKindOf(b.Certificate.Fingerprint()),
+		Signatures: []attest.ArtifactSignature{{Artifact: file.Name, SHA512: file.SHA512, Signature: attest.SHA256([]byte("signature"))}},
+	}.Seal(b.Signer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.Log.Append(t, made, b.Signer.VerifierKey)
+	b.publish(t)
+	b.box.put(entry, decision, votes)
+	return entry
+}
+
+func (b *indexBench) stealFirstRebuilder(t *testing.T, since int64) {
+	t.Helper()
+	b.Use(t, b.publishNextPolicy(t, func(p *policy.Policy) {
+		stealRebuilders(t, since)(p)
+		p.Stolen = p.Stolen[:1]
+		p.Rebuilders[1] = b.Policy.Rebuilders[1]
+	}))
+}
+
+func TestNoRuleLetsAnIndexListAPackageWhoseQuorumNeededAStolenKey(t *testing.T) {
+	for _, rule := range attest.IndexRules() {
+		t.Run(string(rule), func(t *testing.T) {
+			b := newVotingBench(t, rule)
+			early := evidencetest.Package{Name: "early", Version: "1.0-1", Content: "from before the theft"}
+			b.signedBy(t, early, []int{0, 1})
+			theft := b.signedBy(t, hello1, []int{0, 1})
+			b.signedBy(t, world1, []int{0, 1, 2})
+			b.publishIndex(t, b.archive.release(b.clock, early, hello1, world1))
+
+			b.stealFirstRebuilder(t, theft)
+			b.wantRefused(t, b.archive.release(b.clock, early, hello1, world1), hello1.FileName(), neededTheKey)
+
+			b.signedBy(t, hello1, []int{1, 2})
+			b.publishIndex(t, b.archive.release(b.clock, early, hello1, world1))
+		})
+	}
+}
+
+func TestAnOperatorWhoVotedTwiceDoesNotReplaceAStolenKey(t *testing.T) {
+	b := newVotingBench(t, attest.IndexAll)
+	b.signedBy(t, hello1, []int{0, 1, 2}, 2)
+	b.stealFirstRebuilder(t, 0)
+	b.wantRefused(t, b.archive.release(b.clock, hello1), hello1.FileName(), neededTheKey)
+}
+
+func TestADecidedIndexIsNotSignedOnceItsPackageTurnsOutToHaveNeededAStolenKey(t *testing.T) {
+	b := newVotingBench(t, attest.IndexAll)
+	b.signedBy(t, hello1, []int{0, 1})
+	request, decision := b.decideIndex(t, b.archive.release(b.clock, hello1))
+	b.stealFirstRebuilder(t, 0)
+	wantRefusal(t, b.signer.SignIndex(t.Context(), request, decision.Digest()).Error, bus.KindDenied, neededTheKey)
+}
+
+func TestACoordinatorThatLiesAboutVotesGetsNoIndexDecided(t *testing.T) {
+	for name, lie := range map[string]func(own, other bus.DecidedVotes) bus.DecidedVotes{
+		"it sends nothing":           func(_, _ bus.DecidedVotes) bus.DecidedVotes { return bus.DecidedVotes{} },
+		"it sends another release's": func(_, other bus.DecidedVotes) bus.DecidedVotes { return other },
+		"it withholds a vote": func(own, _ bus.DecidedVotes) bus.DecidedVotes {
+			own.Votes = own.Votes[1:]
+			return own
+		},
+		"it adds a vote": func(own, other bus.DecidedVotes) bus.DecidedVotes {
+			own.Votes = append(slices.Clone(own.Votes), other.Votes[1])
+			return own
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newVotingBench(t, attest.IndexAll)
+			own := b.signedBy(t, hello1, []int{0, 1})
+			other := b.signedBy(t, world1, []int{1, 2})
+			b.stealFirstRebuilder(t, 0)
+			b.box.votes[own] = lie(b.box.votes[own], b.box.votes[other])
+			text := b.archive.release(b.clock, hello1, world1)
+			wantRefusal(t, b.signer.DecideIndex(t.Context(), b.request(t, text)).Error, bus.KindDenied, "submit --again")
+
+			b.signedBy(t, hello1, []int{1, 2})
+			b.publishIndex(t, text)
+		})
+	}
+}
+
+func TestMissingVotesDelayOnlyAnIndexThatMayDependOnAStolenKey(t *testing.T) {
+	b := newVotingBench(t, attest.IndexAll)
+	b.box.refuses = true
+	b.signedBy(t, hello1, []int{0, 1})
+	theft := b.signedBy(t, world1, []int{1, 2})
+	b.stealFirstRebuilder(t, theft)
+	b.publishIndex(t, b.archive.release(b.clock, hello1))
+	text := b.archive.release(b.clock, hello1, world1)
+	wantRefusal(t, b.signer.DecideIndex(t.Context(), b.request(t, text)).Error, bus.KindUnavailable, "must first read their votes")
+
+	b.box.refuses = false
+	b.publishIndex(t, text)
 }

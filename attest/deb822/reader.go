@@ -3,8 +3,10 @@ package deb822
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
+	"strings"
 )
 
 // Limits of one paragraph. Paragraphs in Debian's Packages files have up to 80 KB, and a
@@ -120,4 +122,125 @@ func (r *Reader) paragraph() Paragraph {
 		p[i] = Field{Name: text[f.name:f.colon], Value: trim(text[f.colon+1 : f.end])}
 	}
 	return p
+}
+
+// blanks are the whitespace characters that are ignored at the end of a line and around a
+// value.
+const blanks = " \t\r\n"
+
+func trim(s string) string { return strings.Trim(s, blanks) }
+
+// scan returns the next line of the file without blanks at its end.
+func (r *Reader) scan() ([]byte, error) {
+	if !r.lines.Scan() {
+		if err := r.lines.Err(); err != nil {
+			return nil, fmt.Errorf("line %d: %w", r.line+1, err)
+		}
+		return nil, io.EOF
+	}
+	line := r.lines.Bytes()
+	r.line++
+	if r.line == 1 {
+		line = bytes.TrimPrefix(line, []byte("\ufeff"))
+	}
+	return bytes.TrimRight(line, blanks), nil
+}
+
+// read returns the next line of the text, without the framing of a clear-signed message.
+// Such a message must be the whole file, because text around it would look signed
+// although it is not. read returns one empty line in place of the message's header, and
+// one in place of its signature.
+func (r *Reader) read() ([]byte, error) {
+	line, err := r.scan()
+	switch {
+	case errors.Is(err, io.EOF) && r.signed:
+		return nil, fmt.Errorf("line %d: the signed message ends without its signature", r.line)
+	case err != nil:
+		return nil, err
+	case len(line) == 0:
+		return line, nil
+	case r.ended:
+		return nil, fmt.Errorf("line %d: text after the signed message", r.line)
+	case !r.started && string(line) == beginMessage:
+		r.started, r.signed = true, true
+		// Skip the armor headers, which end at the first blank line.
+		return r.skipThrough(func(line []byte) bool { return len(line) == 0 })
+	case r.signed && string(line) == beginSignature:
+		if _, err := r.skipThrough(func(line []byte) bool { return string(line) == endSignature }); err != nil {
+			return nil, err
+		}
+		r.signed, r.ended = false, true
+		// The signature counts as a blank line, which ends the last paragraph.
+		return nil, nil
+	case r.signed:
+		// Undo OpenPGP's dash-escaping.
+		line = bytes.TrimPrefix(line, []byte("- "))
+	}
+	r.started = true
+	return line, nil
+}
+
+// skipThrough discards lines up to and including the first line for which last returns
+// true. On success it returns an empty line.
+func (r *Reader) skipThrough(last func(line []byte) bool) ([]byte, error) {
+	for {
+		line, err := r.scan()
+		if errors.Is(err, io.EOF) {
+			return nil, fmt.Errorf("line %d: the signed message is incomplete", r.line)
+		}
+		if err != nil || last(line) {
+			return nil, err
+		}
+	}
+}
+
+// Field is one field of a paragraph.
+type Field struct {
+	Name string // with the capitalization used in the file
+	// Value is the text after the colon, without leading and trailing whitespace. It can
+	// have several lines, in which case each continuation line begins with a space or tab.
+	Value string
+}
+
+// Paragraph is a list of fields in the order of the file. Each name occurs once.
+type Paragraph []Field
+
+// Get returns the value of the named field, or "" if there is no such field. The name is
+// case-insensitive.
+func (p Paragraph) Get(name string) string {
+	for _, f := range p {
+		if strings.EqualFold(f.Name, name) {
+			return f.Value
+		}
+	}
+	return ""
+}
+
+// Has reports whether the paragraph has a field with this name, even if it is empty.
+func (p Paragraph) Has(name string) bool {
+	for _, f := range p {
+		if strings.EqualFold(f.Name, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// Only reads a file that has exactly one paragraph.
+func Only(r io.Reader) (Paragraph, error) {
+	paragraphs := NewReader(r)
+	p, err := paragraphs.Next()
+	if errors.Is(err, io.EOF) {
+		return nil, errors.New("file has no fields")
+	}
+	if err != nil {
+		return nil, err
+	}
+	switch _, err := paragraphs.Next(); {
+	case err == nil:
+		return nil, fmt.Errorf("line %d: more than one paragraph", paragraphs.line)
+	case !errors.Is(err, io.EOF):
+		return nil, err
+	}
+	return p, nil
 }

@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"crypto/sha512"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/authenticode"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
@@ -338,4 +340,247 @@ func (r *Report) signaturesOver(name string, state attest.State) (verified []Emb
 		return nil, notVerified("signature", fmt.Errorf("%q is decided, but %w over it", name, ErrUnsigned))
 	}
 	return verified, nil
+}
+
+// Reproduced reports whether two builds agree on the named file: the builds of two of
+// [Report].Operators, or one operator's build and the publisher's claim (the digests of its
+// own build) for this file. name must be spelled as in the decision. A decided file that is
+// not reproduced rests on a single build.
+func (r *Report) Reproduced(name string) bool {
+	_, decided := r.set.Find(name)
+	return decided && policy.Reproduced(len(r.Operators), r.claim, name)
+}
+
+// builtOnceCaveats returns the caveat about the files that are not reproduced, if there are any.
+func (r *Report) builtOnceCaveats() []string {
+	var names []string
+	for _, a := range r.set.Files() {
+		if !r.Reproduced(a.Name) {
+			names = append(names, artifactname.Short(a.Name))
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	operator := strings.Join(r.Operators, ", ")
+	if r.claim == nil {
+		return []string{fmt.Sprintf("%s: only operator %s built this release, and the publisher claimed no build of its own", policy.BuiltOnce, operator)}
+	}
+	return []string{fmt.Sprintf("%s: only operator %s built %s; the publisher's claim covers only the other files", policy.BuiltOnce, operator, strings.Join(names, ", "))}
+}
+
+// Reproduced reports whether the evidence shows that two builds agree on every covered
+// package, that is, every package of the index that has its own decision in the log. The
+// evidence of an index has no votes, and a package may have been decided under any earlier
+// policy. So all these policies must be known, and each must have required a second build
+// in the suites that count for the index.
+func (r *IndexReport) Reproduced() bool { return r.notReproduced == "" }
+
+// whyNotReproduced returns the reason why [IndexReport.Reproduced] must be false, or "" if
+// there is none.
+func (v *indexVerifier) whyNotReproduced() string {
+	// A package may have been decided in the index's own suite or in one that the policy
+	// lists under Also, and under any policy up to the decision's own.
+	suites := append([]string{v.suite.Name}, v.rules.Also...)
+	for _, p := range slices.Backward(v.chain.Since(0)) {
+		if p.Serial > v.own.Serial {
+			continue
+		}
+		for _, s := range p.Suites {
+			if slices.Contains(suites, s.Name) && !policy.ReproducedBySuite(s.Threshold, s.ConfirmedBuilds) {
+				return fmt.Sprintf("policy %d accepts a single build in suite %s", p.Serial, s.Name)
+			}
+		}
+	}
+	if !knowsAllBefore(v.chain, v.own) {
+		return "the trust file lacks earlier policies, which may have accepted a single build"
+	}
+	return ""
+}
+
+// knowsAllBefore reports whether chain has every predecessor of p, back to the first
+// policy. It follows the digests, because serials can have gaps: after a restore from a
+// backup, the next serial is a date.
+func knowsAllBefore(chain *policy.Chain, p *policy.Version) bool {
+	for !p.Previous.IsZero() {
+		previous, known := chain.ByDigest(p.Previous)
+		if !known {
+			return false
+		}
+		p = previous
+	}
+	return true
+}
+
+// coveredAs returns the words that describe the covered packages of an index in messages.
+func coveredAs(isReproduced bool) string {
+	if isReproduced {
+		return "reproduced"
+	}
+	return "built by a rebuilder"
+}
+
+// Chooser identifies the party that chose the commit from which a Git release is built.
+type Chooser string
+
+// The choosers. Their values appear in machine-readable output.
+const (
+	ChosenByTagKey    Chooser = "tag-key"   // a maintainer whose key the policy names had to sign the tag
+	ChosenByPublisher Chooser = "publisher" // the policy names no keys for the source
+)
+
+// Git describes the origin of a release from a Git tag, for verdicts and web pages.
+type Git struct {
+	attest.GitSource
+
+	ChosenBy Chooser  `json:"chosenBy,omitzero"` // empty if the policy or its suite is not known
+	TagKeys  []string `json:"tagKeys,omitzero"`  // descriptions of the keys, one of which must have signed the tag
+}
+
+// GitOf describes the Git origin of the request r under p, the policy of its release. p may
+// be nil if that policy is not known. GitOf returns nil if r is for another back-end.
+func GitOf(p *policy.Policy, r attest.Request) *Git {
+	source, ok := r.Recipe.Git()
+	if !ok {
+		return nil
+	}
+	g := &Git{GitSource: source}
+	if p == nil {
+		return g
+	}
+	suite, err := p.Suite(r.Suite)
+	if err != nil {
+		return g
+	}
+	g.ChosenBy = ChosenByPublisher
+	for _, key := range suite.TagKeys(r.Source) {
+		g.ChosenBy, g.TagKeys = ChosenByTagKey, append(g.TagKeys, key.String())
+	}
+	return g
+}
+
+// Git describes a release from a Git tag. It is nil for other releases.
+func (r *Report) Git() *Git { return GitOf(&r.Policy.Policy, r.Request) }
+
+// publisherChose is the caveat about a release whose tag needed no signature.
+const publisherChose = "the publisher chose the commit: the policy names no keys for the tags of this source, so nothing shows that the project released it"
+
+// describeChecks returns a sentence that separates the facts which the rebuilders verified
+// from those which only the publisher asserts.
+func (g *Git) describeChecks() string {
+	built := "commit " + g.Commit
+	if g.Subdirectory != "" {
+		built = "the subdirectory " + g.Subdirectory + " of " + built
+	}
+	if g.Image != "" {
+		built += " in the image " + g.Image
+	}
+	if g.ChosenBy != ChosenByTagKey {
+		return fmt.Sprintf("the rebuilders built %s; the publisher says that it is tag %s of %s", built, g.Tag, g.Repository)
+	}
+	return fmt.Sprintf("the rebuilders built %s, and checked that its tag %s is signed by %s; the publisher says that it is from %s",
+		built, g.Tag, strings.Join(g.TagKeys, " or "), g.Repository)
+}
+
+// ErrNotDerived reports that the rebuilders did not vote on the requested derived value of
+// a file, so the release has no signature to embed in that file. A derived value is the
+// part or digest of a file that an embedded signature covers, such as an rpm header; see
+// [attest.Derivation].
+var ErrNotDerived = errors.New("the rebuilders did not vote on this derived value")
+
+// Embedded holds the verified signatures that belong inside a file: an EFI program or an
+// rpm package.
+type Embedded struct {
+	File       attest.Artifact     // as it was built, without a signature
+	Signatures []EmbeddedSignature // at least one, in the policy's order of certificates
+}
+
+// EmbeddedSignature is a signature that was verified over a derived value. For Authenticode, UserID
+// is the subject of the certificate, and Created is the time of the decision.
+type EmbeddedSignature struct {
+	FileSignature
+
+	Data []byte // PKCS #7 in DER, or a binary OpenPGP packet
+}
+
+// CheckDerived is like [Report.CheckFile], but checks value, which the caller has derived
+// with d from a signed or unsigned file. file is the name of that file, or "" to accept any
+// name. Errors about the evidence wrap [ErrNotVerified], and may wrap [ErrNotDerived] or
+// [ErrUnsigned].
+func (r *Report) CheckDerived(file string, d attest.Derivation, value io.Reader) (*Embedded, error) {
+	// "file" is a placeholder, because file may be empty.
+	found, state, err := d.Hash(value, "file")
+	if err != nil {
+		return nil, err
+	}
+	decided, err := r.findDerived(r.decidedName(file), found)
+	if err != nil {
+		return nil, notVerified("file", err)
+	}
+	e := &Embedded{}
+	// The caller's name may be empty or short, so take the file's name from the decision.
+	file, _ = attest.SplitDerived(decided.Name)
+	e.File, _ = r.set.Find(file)
+	if e.Signatures, err = r.signaturesOver(decided.Name, state); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(e.Signatures, func(a, b EmbeddedSignature) int {
+		return slices.Index(r.signing, a.Certificate) - slices.Index(r.signing, b.Certificate)
+	})
+	return e, nil
+}
+
+// findDerived returns the decided derived value that has the bytes of found and belongs to
+// the named file, or to any file if file is "". If there is none, the error describes the
+// closest mismatch.
+func (r *Report) findDerived(file string, found attest.Artifact) (attest.Artifact, error) {
+	d := found.Derivation()
+	ofKind := func(a attest.Artifact) bool { return a.Derivation() == d }
+	same := func(a attest.Artifact) bool { return ofKind(a) && sameBytes(a, found) }
+	named, hasValue := r.set.Find(d.NameFor(file))
+	_, hasFile := r.set.Find(file)
+	// named is the value that was decided for this file, and sameAt is the position of
+	// any decided value with the same bytes.
+	switch sameAt := slices.IndexFunc(r.set, same); {
+	case same(named):
+		return named, nil
+	case sameAt >= 0 && file == "":
+		return r.set[sameAt], nil
+	case sameAt >= 0:
+		decidedFile, _ := attest.SplitDerived(r.set[sameAt].Name)
+		return attest.Artifact{}, fmt.Errorf("these bytes were decided under the name %q, not %q", artifactname.Short(decidedFile), artifactname.Short(file))
+	case hasValue:
+		return attest.Artifact{}, fmt.Errorf("%q is not the file that was decided under this name: its derived value %s differs", artifactname.Short(file), d)
+	case hasFile, file == "" && !slices.ContainsFunc(r.set, ofKind):
+		// The named file was decided without this derived value, or no file is named and
+		// the release has no value of this kind.
+		return attest.Artifact{}, fmt.Errorf("%s: %w", d, ErrNotDerived)
+	}
+	return attest.Artifact{}, errors.New("it is not an artifact of this release")
+}
+
+// openAuthenticode verifies a signature for Secure Boot. It needs no file, because the signature
+// contains its certificate and the digest that the rebuilders voted on.
+func (v *verifier) openAuthenticode(s Signature, a attest.Artifact) (signature, error) {
+	if err := v.suite.MaySign(s.Certificate); err != nil {
+		return signature{}, err
+	}
+	parsed, err := authenticode.Open(s.Signature)
+	if err != nil {
+		return signature{}, err
+	}
+	if by := parsed.Certificate.Fingerprint(); by != s.Certificate {
+		return signature{}, fmt.Errorf("it is by certificate %s, listed under %s", by, s.Certificate)
+	}
+	// The artifact a describes the 32 bytes of the Authenticode digest, so hash these bytes
+	// to compare them.
+	digest := parsed.Digest[:]
+	if !sameBytes(a, attest.Artifact{Size: int64(len(digest)), SHA256: attest.SHA256(digest), SHA512: sha512.Sum512(digest)}) {
+		return signature{}, errors.New("it is over another Authenticode digest than the rebuilders voted on")
+	}
+	d := v.findNamedDecision(a, func(d *decided) bool { return parsed.Description == Reference(d.origin, d.digest) })
+	if d == nil {
+		return signature{}, fmt.Errorf("the signature's description names no decision in this bundle about the artifact; the description is %q", parsed.Description)
+	}
+	return signature{Signature: s, holder: parsed.Certificate.Subject(), created: d.Decided, reused: d != &v.decided}, nil
 }

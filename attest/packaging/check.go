@@ -114,3 +114,89 @@ func withoutEpoch(version string) string {
 	}
 	return version
 }
+
+// checkBuiltFromTag implements [Description.Check] for a deb, rpm or pacman package that
+// was built from a Git tag. Such a request names the architecture of the build machines,
+// which may cross-compile, so the package's architecture is not compared with it.
+func (d Description) checkBuiltFromTag(fileName string, request attest.Request) error {
+	p := pkgname.Package(d)
+	expectedName, hasExpectedName := d.expectedFileName(fileName)
+	// Besides the distribution's naming scheme, the file name may follow the looser one of
+	// tools such as nfpm, as in hello_1.2_linux_amd64.deb. That is accepted only if the
+	// package has the same version as its source.
+	fitsTagScheme, _ := p.FitsName(fileName)
+	switch {
+	case !p.IsOfSource(request.Source):
+		return &Contradiction{File: fileName, What: "source", Requested: request.Source, Found: d.Source}
+	// The source's version may be the requested version itself, another spelling of it, or
+	// rpm's spelling with any release number.
+	case d.SourceVersion != request.Version && !p.IsOfVersion(request.Version) && !d.isRPMOfTag(request):
+		return &Contradiction{File: fileName, What: "version", Requested: request.Version, Found: d.SourceVersion}
+	case !hasExpectedName && (!fitsTagScheme || d.Version != d.SourceVersion):
+		return &Contradiction{File: fileName, What: "file name", Requested: fileName, Found: expectedName}
+	}
+	return nil
+}
+
+// Independent is the architecture of packages that run on every machine.
+const Independent = "all"
+
+// architectures maps the architecture names of other distributions, uname and Go to
+// Debian's names.
+var architectures = map[string]string{
+	"x86_64": "amd64",
+	"i486":   "i386", "i586": "i386", "i686": "i386", "386": "i386", "win32": "i386",
+	"aarch64": "arm64",
+	"armv7h":  "armhf", "armv7hl": "armhf", "armv7l": "armhf",
+	"ppc64le":     "ppc64el",
+	"loongarch64": "loong64",
+	"mips64le":    "mips64el", "mipsle": "mipsel",
+	"any": Independent, "noarch": Independent,
+}
+
+// Architecture returns Debian's name of an architecture, such as amd64 for x86_64. Use it
+// to compare names from different distributions. An unknown name is returned unchanged.
+func Architecture(name string) string {
+	if known, ok := architectures[name]; ok {
+		return known
+	}
+	return name
+}
+
+// Covers reports whether entry, an item of a list such as the Architecture field of a .dsc,
+// matches architecture. An entry can be a wildcard such as any, linux-any or any-arm
+// (Debian policy §11.1). A wildcard is compared only by operating system and CPU, and never
+// matches [Independent]. architecture must be a name that [Architecture] returns.
+func Covers(entry, architecture string) bool {
+	if entry == architecture {
+		return true
+	}
+	// An entry is a wildcard if one of its hyphen-separated parts is "any".
+	if architecture == Independent || !strings.Contains("-"+entry+"-", "-any-") {
+		return false
+	}
+	wantOS, wantCPU := systemAndCPU(entry)
+	if entry == "any" {
+		wantOS = "any"
+	}
+	os, cpu := systemAndCPU(architecture)
+	return (wantOS == "any" || wantOS == os) && (wantCPU == "any" || wantCPU == cpu)
+}
+
+// systemAndCPU splits a Debian architecture name into its operating system and CPU. The
+// system defaults to linux. Names that include an ABI, such as armhf and x32, are mapped to
+// their CPU.
+func systemAndCPU(name string) (system, cpu string) {
+	system, cpu = "linux", name
+	if i := strings.LastIndexByte(name, '-'); i >= 0 {
+		system, cpu = name[:i], name[i+1:]
+		system = system[strings.LastIndexByte(system, '-')+1:] // drop the C library, as in musl-linux
+	}
+	switch cpu {
+	case "armhf", "armel":
+		cpu = "arm"
+	case "x32":
+		cpu = "amd64"
+	}
+	return system, cpu
+}

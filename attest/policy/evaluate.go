@@ -1,12 +1,142 @@
 package policy
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
 )
+
+// Case is the input of [Evaluate]: a release with the rebuilders' statements and the
+// objections about it. A release is one attempt at a publisher's request, and begins with
+// the opening, a statement that the coordinator signs. A set is the list of files that a
+// build produced, identified by its digest.
+//
+// Evaluate verifies no signatures, so the caller must have verified the request, the
+// opening and the statements behind the votes and objections.
+type Case struct {
+	Policy        *Version // the policy that the opening names
+	Request       attest.Request
+	RequestDigest attest.Digest
+	Opening       attest.Opening
+	// Release is the release's id, the digest of the opening.
+	Release attest.Digest
+	// Claim holds the digests of the publisher's own build, of which the request has only a
+	// salted digest. It is nil if there is none.
+	Claim *attest.Claim
+	// Lists maps set digests to their artifact lists. The caller must have checked each
+	// list against its digest. If the claim covers only some files ([attest.Claim].Files),
+	// the lists show which sets contain those files. The list of the agreed set is enough
+	// to reach the same decision; the others make explanations more precise.
+	Lists      map[attest.Digest]attest.Artifacts
+	Votes      []Vote // votes and failure reports, in any order
+	Objections []Objection
+	// Late holds the statements that arrived after voting closed. They affect views and
+	// explanations, but never the outcome.
+	Late []Vote
+}
+
+// Vote is a verified rebuild statement. If its outcome is [attest.Built], it is a vote in
+// the strict sense. Otherwise it is a failure statement, which this package calls a report.
+type Vote struct {
+	attest.Rebuild
+
+	// Statement is the digest of the statement's envelope.
+	Statement attest.Digest
+}
+
+// ObjectionKind is the reason of an objection.
+type ObjectionKind string
+
+// The kinds of objections.
+const (
+	// ObjectionEquivocation means that the operator of the named rebuilder voted for two
+	// different sets. It is not needed if [Evaluate] accepts both votes, because it then
+	// detects that itself.
+	ObjectionEquivocation ObjectionKind = "equivocation"
+	// ObjectionWithdrawal means that an admin, or the request's publisher, withdrew the
+	// release.
+	ObjectionWithdrawal ObjectionKind = "withdrawal"
+)
+
+// Objection is a reason against a release. It can delay or prevent agreement, never cause it.
+type Objection struct {
+	Kind      ObjectionKind
+	Rebuilder string // set for an equivocation
+}
+
+// Outcome is the result of evaluating a case.
+type Outcome string
+
+// The outcomes, whose conditions [Evaluate] defines. Only Agreed permits signing.
+const (
+	// Waiting means that the release needs more votes or more time.
+	Waiting Outcome = "waiting"
+	// Agreed means that enough operators built the same set.
+	Agreed Outcome = "agreed"
+	// Held means that enough operators agree, but too many others dissent.
+	Held Outcome = "held"
+	// Conflict means that no attempt can reach agreement, or that the policy does not admit
+	// the case.
+	Conflict Outcome = "conflict"
+	// Expired means that this attempt has ended without agreement, but another may succeed.
+	Expired   Outcome = "expired"
+	Withdrawn Outcome = "withdrawn"
+)
+
+// View is one rebuilder's result for a release, as shown in public.
+type View string
+
+// The views. A timed-out build is shown as build-failed, and a failed fetch as infra-error.
+const (
+	ViewPending     View = "pending"
+	ViewAgrees      View = "agrees"
+	ViewDiffers     View = "differs"
+	ViewBuildFailed View = "build-failed"
+	ViewInfraError  View = "infra-error"
+	ViewEquivocated View = "equivocated"
+)
+
+// Verdict is the result of [Evaluate]. It counts operators, the people or organizations
+// that run the rebuilders. The lists of operators, from the field Agree to the field
+// Lapsed, are sorted and disjoint. If the policy does not admit the case, only the outcome
+// and the explanations are set.
+type Verdict struct {
+	Outcome   Outcome
+	Set       attest.Digest // the agreed set if Agreed, else zero
+	Threshold int           // how many operators must agree
+	Operators int           // the number of operators invited for this architecture
+	// Reproduced reports whether the decision carries the property SLSA_BUILD_REPRODUCED.
+	// It does if the outcome is Agreed, the policy enables SLSA properties and at least two
+	// operators agree.
+	Reproduced bool
+
+	Agree       []string // voted for the agreed, claimed or leading set
+	Differ      []string // voted for another set
+	Failed      []string // build-failed or timed-out
+	Errored     []string // infra-error or fetch-failed
+	Equivocated []string // voted for two sets, so neither vote counts for agreement
+	Waiting     []string // have not answered yet
+	Lapsed      []string // have no key that is valid from the opening until now
+
+	Accepted []attest.Digest          // the accepted votes and reports, sorted, as the decision lists them
+	Ignored  map[attest.Digest]string // the votes and reports that Accepted omits, each with the reason
+	Views    map[string]View          // by rebuilder name, for every invited rebuilder
+
+	// Next is when to evaluate the case again if no statement arrives. It is zero unless
+	// the outcome is Waiting, Held or Agreed.
+	Next        attest.Time
+	Retry       bool   // set with Expired: another attempt may reach agreement
+	Explanation string // one human-readable sentence about the outcome
+	// Progress is a form of Explanation that may be shown before the release is decided,
+	// because it does not reveal who agrees with whom.
+	Progress string
+
+	ExplanationCode, ProgressCode ReasonCode // machine-readable forms of Explanation and Progress
+}
 
 // Evaluate returns the verdict on case c at time at. It is a pure function, and the order
 // of votes and objections does not matter, so the coordinator, the signer and the offline
@@ -213,4 +343,235 @@ func (t *tally) expire(v *Verdict, reason why) {
 	v.Outcome = Expired
 	v.Retry = true
 	t.why = reason
+}
+
+// settleDeadline returns the time at which a release that has its quorum stops waiting for
+// the operators that have not answered (rule 12 of [Evaluate]). The length of that wait is
+// the suite's settle time. The caller must have checked that the agreeing operators reach
+// the threshold, and that the suite tolerates those who disagree.
+//
+// With SettleFromQuorum, the wait depends on times that the rebuilders and the coordinator
+// choose: the ends of the builds and the release's deadline. The result is therefore never
+// earlier than the settle time after the release was opened.
+func (t *tally) settleDeadline() attest.Time {
+	wait := t.suite.Settle.Duration()
+	afterOpening := t.c.Opening.Opened.Add(wait)
+	if !t.suite.SettleFromQuorum || wait == 0 {
+		return afterOpening
+	}
+	// The wait ends at the deadline, so that a silent operator cannot make the release expire.
+	afterQuorum := min(t.quorumTime().Add(wait), t.c.Opening.Deadline)
+	return max(afterOpening, afterQuorum)
+}
+
+// quorumTime returns the time at which as many agreeing operators as the threshold requires
+// had finished their builds, according to their votes. A further agreeing vote can only
+// make that time earlier, so it cannot delay the release.
+func (t *tally) quorumTime() attest.Time {
+	var finished []attest.Time
+	for i := range t.operators {
+		o := &t.operators[i]
+		if o.class == classAgree {
+			finished = append(finished, o.finished)
+		}
+	}
+	slices.Sort(finished)
+	return finished[t.suite.Threshold-1]
+}
+
+// verdict returns a verdict with the lists of operators, the result of each rebuilder, and
+// the accepted and ignored statements. [tally.setOutcome] adds the outcome.
+func (t *tally) verdict() Verdict {
+	v := Verdict{Threshold: t.suite.Threshold, Operators: len(t.operators), Views: make(map[string]View, len(t.rebuilders))}
+	lists := v.lists()
+	for i := range t.operators {
+		o := &t.operators[i]
+		*lists[o.class] = append(*lists[o.class], o.name)
+	}
+	for _, list := range lists {
+		slices.Sort(*list)
+	}
+	for i := range t.rebuilders {
+		v.Views[t.invited[i].Key.Name()] = t.view(&t.rebuilders[i])
+	}
+	v.Accepted = t.listAccepted()
+	v.Ignored = t.ignored
+	return v
+}
+
+// lists returns pointers to v's lists of operators, indexed by class.
+func (v *Verdict) lists() [numClasses]*[]string {
+	return [numClasses]*[]string{
+		classWaiting: &v.Waiting, classLapsed: &v.Lapsed, classAgree: &v.Agree, classDiffer: &v.Differ,
+		classEquivocated: &v.Equivocated, classFailed: &v.Failed, classErrored: &v.Errored,
+	}
+}
+
+// view returns the publicly shown result of rebuilder rt, taking late statements into
+// account.
+func (t *tally) view(rt *rebuilderTally) View {
+	o := &t.operators[rt.operator]
+	switch {
+	case o.class == classEquivocated, o.late == lateEquivocates:
+		return ViewEquivocated
+	case rt.voted && o.class == classDiffer:
+		return ViewDiffers
+	// The key has lapsed (it is not valid for this release), so only a differing vote is
+	// shown.
+	case rt.lapsed:
+		return ViewPending
+	case !rt.voted && rt.late == lateDiffers:
+		return ViewDiffers
+	case rt.voted, rt.late == lateAgrees:
+		return ViewAgrees
+	case rt.failure == failureInfra:
+		return ViewInfraError
+	case rt.failure != noFailure:
+		return ViewBuildFailed
+	}
+	return ViewPending
+}
+
+// listAccepted returns the sorted digests of the statements that a decision lists. It
+// records the other accepted statements as ignored, so call it only once for a tally.
+//
+// It takes at most [MaxListed] of each rebuilder, votes before failure reports, so that no
+// rebuilder can make a decision too long to sign. It lists a vote under an expired key
+// only if the vote differs from t.candidate, the leading or claimed artifact set.
+func (t *tally) listAccepted() []attest.Digest {
+	// Sort by precedence, because the limit drops the statements that come last.
+	slices.SortFunc(t.accepted, func(a, b accepted) int {
+		if a.vote != b.vote {
+			if a.vote {
+				return -1
+			}
+			return 1
+		}
+		// With SettleFromQuorum, the wait for other operators starts when a quorum has
+		// finished building. Keep each rebuilder's earliest vote within the limit, so that
+		// a verifier computes the same start.
+		if t.suite.SettleFromQuorum && a.vote && a.finished != b.finished {
+			return cmp.Compare(a.finished, b.finished)
+		}
+		return bytes.Compare(a.statement[:], b.statement[:])
+	})
+	out := make([]attest.Digest, 0, len(t.accepted))
+	for _, a := range slices.Compact(t.accepted) {
+		rt := &t.rebuilders[a.rebuilder]
+		switch {
+		case rt.lapsed && a.set == t.candidate:
+			t.ignore(a.statement, reasonLapsed)
+		case rt.listed == MaxListed:
+			t.ignore(a.statement, "its rebuilder has too many statements listed already")
+		default:
+			rt.listed++
+			out = append(out, a.statement)
+		}
+	}
+	attest.SortDigests(out)
+	return out
+}
+
+const reasonLapsed = "its key has lapsed"
+
+func (t *tally) ignore(statement attest.Digest, reason string) {
+	if t.ignored == nil {
+		t.ignored = make(map[attest.Digest]string)
+	}
+	t.ignored[statement] = reason
+}
+
+// Concerns returns an error unless decision d is about the release that c describes: d must
+// name the same release, request and policy. It must also agree with the request on whether
+// the votes were blind, that is, cast before the publisher's own files were public.
+func (c *Case) Concerns(d attest.Decision) error {
+	if d.Release != c.Release {
+		return errors.New("it is about another release")
+	}
+	if d.Request != c.RequestDigest {
+		return errors.New("it is about another request")
+	}
+	if d.Policy != c.Policy.Digest || d.PolicySerial != c.Policy.Serial {
+		return fmt.Errorf("it was made under policy %d, the release was opened under policy %d", d.PolicySerial, c.Policy.Serial)
+	}
+	// The votes are blind exactly if the publisher's files were not public, so the two
+	// flags must differ.
+	if d.Blind == c.Request.ClaimPublic {
+		return errors.New("it contradicts the request about whether the votes were blind")
+	}
+	return nil
+}
+
+// Follows checks that decision d follows from c, a release with its policy, votes and
+// objections. It returns an error unless c is Agreed at the decision's time, with the set,
+// counts, properties and votes that d states. The signer calls it before it signs a
+// release's files. So does every verifier of a release's evidence, because the signature on
+// a decision proves only who held the key.
+//
+// Follows returns the verdict of [Evaluate] at the decision's time, even with an error,
+// unless [Case.Concerns] fails. It checks neither the artifact list (see
+// [attest.Decision.Decides]) nor the witnesses' timestamps (see [Confirm]).
+func Follows(c Case, d attest.Decision) (Verdict, error) {
+	if err := c.Concerns(d); err != nil {
+		return Verdict{}, err
+	}
+	v := Evaluate(c, d.Decided)
+	if v.Outcome != Agreed {
+		return v, fmt.Errorf("the votes do not agree (%s): %s", v.Outcome, v.Explanation)
+	}
+	if v.Set != d.Set {
+		return v, errors.New("the operators agree on another artifact set than the decision's")
+	}
+	if v.Threshold != d.Threshold || v.Operators != d.Operators {
+		return v, fmt.Errorf("decided as %d of %d operators, the policy says %d of %d", d.Threshold, d.Operators, v.Threshold, v.Operators)
+	}
+	if v.Reproduced != d.Reproduced {
+		return v, fmt.Errorf("the decision names SLSA_BUILD_REPRODUCED: %t, by policy and votes it must be %t", d.Reproduced, v.Reproduced)
+	}
+	if !slices.Equal(v.Accepted, d.Votes) {
+		return v, errors.New("the decision lists other votes and reports than those that the policy accepts")
+	}
+	return v, nil
+}
+
+// ErrTooLate indicates that the log's witnesses saw a decision too late, or that keys were
+// not valid by the witnesses' timestamps. The coordinator also uses it if it can no longer
+// get a decision confirmed under the release's policy. The release expires, and may be
+// retried.
+var ErrTooLate = errors.New("decision is invalid by the witnesses' time")
+
+// Seen holds the times at which the log's witnesses saw a release's opening and its
+// decision. Each is the time of the cosignature that completed the witness quorum, on a
+// checkpoint that includes the entry.
+type Seen struct {
+	Opening  attest.Time
+	Decision attest.Time
+}
+
+// Confirm evaluates a decision again with the witnesses' timestamps, because the
+// coordinator and the signer could set their own clocks to any time. The caller must have
+// checked that d follows from c (see [Follows]) and comes after its opening, the entry that
+// starts the release, in the log.
+//
+// The case must still be Agreed on the decided artifact set under two stricter conditions:
+//
+//   - It is evaluated at the later of the decision's own time and seen.Decision. So a
+//     decision fails if the witnesses saw it more than [Grace] after the deadline, or after
+//     the expiry of the policy or of a key that the agreement depends on.
+//   - Rebuilder keys must have been valid from the earliest of the opening's own time,
+//     seen.Opening and seen.Decision. seen.Decision is among these because a checkpoint
+//     that includes the decision also includes the opening.
+//
+// Errors wrap [ErrTooLate].
+func Confirm(c Case, d attest.Decision, seen Seen) error {
+	since := min(c.Opening.Opened, seen.Opening, seen.Decision)
+	at := max(d.Decided, seen.Decision)
+	v := evaluate(c, at, since)
+	if v.Outcome != Agreed {
+		return fmt.Errorf("%w: opening seen at %v, decision at %v: %s: %s", ErrTooLate, seen.Opening, seen.Decision, v.Outcome, v.Explanation)
+	}
+	if v.Set != d.Set {
+		return fmt.Errorf("%w: opening seen at %v, decision at %v: the operators agree on another artifact set", ErrTooLate, seen.Opening, seen.Decision)
+	}
+	return nil
 }

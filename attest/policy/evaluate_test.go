@@ -1,7 +1,12 @@
 package policy_test
 
 import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -473,4 +478,244 @@ func TestEvaluate(t *testing.T) {
 			}
 		})
 	}
+}
+
+// builtAt is a vote whose build ended so many seconds after the opening.
+func builtAt(rebuilder, set string, after attest.Time) policy.Vote {
+	v := built(rebuilder, set)
+	v.Finished = opened + after
+	v.Statement = digest(fmt.Sprint(rebuilder, set, after))
+	return v
+}
+
+func fromQuorum(p *policy.Policy) { p.Suites[0].SettleFromQuorum = true }
+
+func TestTheSettleTimeEnds(t *testing.T) {
+	t.Parallel()
+	slow := votes(builtAt("alpha", "x", 2000), builtAt("beta", "x", 3000))
+	for name, c := range map[string]struct {
+		evaluation
+
+		ends attest.Time // after the opening
+	}{
+		"after the opening in a policy without the member": {evaluation{votes: slow}, settle},
+		"after the vote that completes the quorum":         {evaluation{policy: fromQuorum, votes: slow}, 3000 + settle},
+		"no earlier than the other vote allows, if one vote is backdated": {
+			evaluation{policy: fromQuorum, votes: votes(builtAt("alpha", "x", 2000), builtAt("beta", "x", -9000))}, 2000 + settle,
+		},
+		"no earlier than after the opening, if all votes are backdated": {
+			evaluation{policy: fromQuorum, votes: votes(builtAt("alpha", "x", -9000), builtAt("beta", "x", -9000))}, settle,
+		},
+		"no earlier than after the opening, if the coordinator sets an early deadline": {
+			evaluation{policy: fromQuorum, votes: slow, change: func(c *policy.Case) { c.Opening.Deadline = opened + settle - 60 }}, settle,
+		},
+		"at the deadline, if the quorum comes shortly before it": {
+			evaluation{policy: fromQuorum, votes: votes(builtAt("alpha", "x", 60), builtAt("beta", "x", deadline-1))}, deadline,
+		},
+		"at the deadline, if a vote is from the future": {
+			evaluation{policy: fromQuorum, votes: votes(builtAt("alpha", "x", 60), builtAt("beta", "x", 100*deadline))}, deadline,
+		},
+		"no later for a surplus vote": {
+			evaluation{policy: fromQuorum, operators: five, threshold: 3, votes: append(votes(builtAt("gamma", "x", 10), builtAt("delta", "x", 5000)), slow...)}, 3000 + settle,
+		},
+		"no later for a repeated vote": {
+			evaluation{policy: fromQuorum, votes: append(votes(builtAt("beta", "x", 5000)), slow...)}, 3000 + settle,
+		},
+		"no earlier for two votes of one operator": {
+			evaluation{policy: fromQuorum, votes: append(votes(builtAt("alpha", "x", 10)), slow...)}, 3000 + settle,
+		},
+		"no earlier for a tolerated dissent": {
+			evaluation{policy: fromQuorum, operators: five, threshold: 3, maxDissent: 1, votes: append(votes(builtAt("gamma", "x", 10), builtAt("delta", "y", 10)), slow...)}, 3000 + settle,
+		},
+		"at once if it is 0": {
+			evaluation{policy: func(p *policy.Policy) { fromQuorum(p); p.Suites[0].Settle = 0 }, votes: slow}, 0,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if v := policy.Evaluate(c.build(), opened+c.ends-1); v.Outcome == policy.Agreed {
+				t.Errorf("agreed a second before: %s", v.Explanation)
+			}
+			if v := policy.Evaluate(c.build(), opened+c.ends); v.Outcome != policy.Agreed {
+				t.Errorf("got %s, want agreed: %s", v.Outcome, v.Explanation)
+			}
+		})
+	}
+}
+
+func TestAWaitAfterTheQuorumSaysUntilWhen(t *testing.T) {
+	t.Parallel()
+	for second, ends := range map[attest.Time]attest.Time{3000: 3000 + settle, deadline - 1: deadline} {
+		c := evaluation{policy: fromQuorum, votes: votes(builtAt("alpha", "x", 60), builtAt("beta", "x", second))}.build()
+		v := policy.Evaluate(c, opened+second)
+		if v.Next != opened+ends {
+			t.Errorf("next evaluation at %v, want %v", v.Next, opened+ends)
+		}
+		if want := (opened + ends).Time().Format("15:04") + " UTC, then it is signed without it"; !strings.HasSuffix(v.Progress, want) {
+			t.Errorf("got %q, want it to end with %q", v.Progress, want)
+		}
+	}
+}
+
+func TestADecisionListsTheEarliestVoteOfARebuilderWithTooMany(t *testing.T) {
+	t.Parallel()
+	earliest := builtAt("beta", "x", 60)
+	earliest.Statement = attest.Digest{0xff, 0xff}
+	all := votes(builtAt("alpha", "x", 60), earliest)
+	for i := range attest.Time(policy.MaxListed) {
+		all = append(all, builtAt("beta", "x", 5000+i))
+	}
+	v := policy.Evaluate(evaluation{policy: fromQuorum, votes: all}.build(), opened+60+settle)
+	if !slices.Contains(v.Accepted, earliest.Statement) {
+		t.Error("the vote from which the settle time counts is not listed, so no verifier would accept the decision")
+	}
+}
+
+func TestSettlingFromTheQuorumRequiresFormat5(t *testing.T) {
+	t.Parallel()
+	p := newPolicy(2, 0, "alpha", "beta", "gamma")
+	fromQuorum(&p)
+	typed := testkit.Must(policy.ParseYAML(testkit.Must(p.YAML())))
+	signed := testkit.Must(policy.Parse(testkit.Must(typed.Encode())))
+	if got := signed.Format(); got != 5 {
+		t.Errorf("got format %d, want 5", got)
+	}
+}
+
+func TestOnlyTheDecisionThatTheVotesLeadToFollows(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		change func(c *policy.Case, d *attest.Decision)
+		why    string // empty if it follows
+	}{
+		"as the signer decided": {func(*policy.Case, *attest.Decision) {}, ""},
+		"votes in another order": {func(c *policy.Case, _ *attest.Decision) {
+			slices.Reverse(c.Votes)
+		}, ""},
+		"another release":                  {func(_ *policy.Case, d *attest.Decision) { d.Release = digest("other") }, "another release"},
+		"another request":                  {func(_ *policy.Case, d *attest.Decision) { d.Request = digest("other") }, "another request"},
+		"another policy":                   {func(_ *policy.Case, d *attest.Decision) { d.Policy = digest("other") }, "made under policy"},
+		"another serial of the policy":     {func(_ *policy.Case, d *attest.Decision) { d.PolicySerial++ }, "made under policy"},
+		"votes called not blind":           {func(_ *policy.Case, d *attest.Decision) { d.Blind = false }, "blind"},
+		"votes called blind":               {func(c *policy.Case, _ *attest.Decision) { c.Request.ClaimPublic = true }, "blind"},
+		"too few votes":                    {func(c *policy.Case, _ *attest.Decision) { c.Votes = c.Votes[:1] }, "do not agree (waiting)"},
+		"an operator that equivocated":     {func(c *policy.Case, _ *attest.Decision) { c.Objections = equivocated("alpha") }, "do not agree"},
+		"decided after the deadline":       {func(c *policy.Case, d *attest.Decision) { d.Decided = c.Opening.Deadline + grace + 1 }, "do not agree (expired)"},
+		"decided after the policy expired": {func(c *policy.Case, d *attest.Decision) { c.Policy.Expires = d.Decided }, "do not agree (expired)"},
+		"a claim that is not disclosed":    {func(c *policy.Case, _ *attest.Decision) { c.Request.Claim = digest("claim") }, "claim"},
+		"another artifact set":             {func(_ *policy.Case, d *attest.Decision) { d.Set = digest("y") }, "another artifact set"},
+		"another threshold":                {func(_ *policy.Case, d *attest.Decision) { d.Threshold = 1 }, "decided as 1 of 3"},
+		"another number of operators":      {func(_ *policy.Case, d *attest.Decision) { d.Operators = 2 }, "decided as 2 of 2"},
+		"a property that is not asked for": {func(_ *policy.Case, d *attest.Decision) { d.Reproduced = true }, "SLSA_BUILD_REPRODUCED"},
+		"a vote left out":                  {func(_ *policy.Case, d *attest.Decision) { d.Votes = d.Votes[1:] }, "other votes"},
+		"a vote of another statement":      {func(_ *policy.Case, d *attest.Decision) { d.Votes = []attest.Digest{d.Votes[0], digest("other")} }, "other votes"},
+		"a vote that came after it":        {func(c *policy.Case, _ *attest.Decision) { c.Votes = append(c.Votes, built("gamma", "x")) }, "other votes"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCase(newPolicy(2, 1, "alpha", "beta", "gamma"))
+			c.Votes = votes(built("alpha", "x"), built("beta", "x"))
+			v := policy.Evaluate(c, opened+100)
+			d := attest.Decision{
+				Release: c.Release, Request: c.RequestDigest, Policy: c.Policy.Digest, PolicySerial: c.Policy.Serial, Decided: opened + 100,
+				Set: digest("x"), Threshold: 2, Operators: 3, Votes: v.Accepted, Blind: true,
+			}
+			test.change(&c, &d)
+			v, err := policy.Follows(c, d)
+			switch {
+			case test.why == "" && (err != nil || v.Outcome != policy.Agreed || v.Set != d.Set):
+				t.Errorf("%s: %v", v.Outcome, err)
+			case test.why != "" && (err == nil || !strings.Contains(err.Error(), test.why)):
+				t.Errorf("got %v, want …%s…", err, test.why)
+			}
+		})
+	}
+}
+
+func equivocated(rebuilder string) []policy.Objection {
+	return []policy.Objection{{Kind: policy.ObjectionEquivocation, Rebuilder: rebuilder}}
+}
+
+func TestADecisionHoldsByTheTimeOfTheWitnesses(t *testing.T) {
+	t.Parallel()
+	const decided, deadline = opened + 100, opened + 7200
+	for name, test := range map[string]struct {
+		change func(*policy.Case)
+		seen   policy.Seen
+		want   bool
+	}{
+		"seen at once":                                   {nil, policy.Seen{Opening: opened + 1, Decision: decided + 1}, true},
+		"seen within the grace":                          {nil, policy.Seen{Opening: opened + 1, Decision: deadline + grace}, true},
+		"seen too late":                                  {nil, policy.Seen{Opening: opened + 1, Decision: deadline + grace + 1}, false},
+		"opening seen with the decision":                 {nil, policy.Seen{Opening: decided + 9, Decision: decided + 9}, true},
+		"opening proven under a later size":              {nil, policy.Seen{Opening: deadline + 86400, Decision: decided + 1}, true},
+		"witnesses' clocks behind the signer's":          {nil, policy.Seen{Opening: opened - 60, Decision: decided - 60}, true},
+		"policy expired before it was seen":              {func(c *policy.Case) { c.Policy.Expires = decided + 5 }, policy.Seen{Opening: opened, Decision: decided + 5}, false},
+		"policy expires after it was seen":               {func(c *policy.Case) { c.Policy.Expires = decided + 6 }, policy.Seen{Opening: opened, Decision: decided + 5}, true},
+		"a key expired before it was seen":               {until("alpha", decided+5), policy.Seen{Opening: opened, Decision: decided + 5}, false},
+		"a key expires after it was seen":                {until("alpha", decided+6), policy.Seen{Opening: opened, Decision: decided + 5}, true},
+		"a key not needed expired":                       {until("gamma", decided+5), policy.Seen{Opening: opened, Decision: decided + 5}, true},
+		"a key not yet valid when the opening was seen":  {from("alpha", opened-10), policy.Seen{Opening: opened - 11, Decision: decided}, false},
+		"a key valid just when the opening was seen":     {from("alpha", opened-10), policy.Seen{Opening: opened - 10, Decision: decided}, true},
+		"a key not yet valid when the decision was seen": {from("alpha", opened-10), policy.Seen{Opening: opened + 5, Decision: opened - 11}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCase(newPolicy(2, 1, "alpha", "beta", "gamma"))
+			c.Votes = votes(built("alpha", "x"), built("beta", "x"))
+			if name == "a key not needed expired" {
+				c.Votes = votes(built("alpha", "x"), built("beta", "x"), built("gamma", "x"))
+			}
+			if test.change != nil {
+				test.change(&c)
+			}
+			v := policy.Evaluate(c, decided)
+			if v.Outcome != policy.Agreed {
+				t.Fatalf("%s at the signer's time: %s", v.Outcome, v.Explanation)
+			}
+			d := attest.Decision{Decided: decided, Set: v.Set}
+			err := policy.Confirm(c, d, test.seen)
+			if (err == nil) != test.want || err != nil && !errors.Is(err, policy.ErrTooLate) {
+				t.Errorf("confirmed: %v, want %t", err, test.want)
+			}
+			d.Set = digest("y")
+			if err := policy.Confirm(c, d, test.seen); !errors.Is(err, policy.ErrTooLate) {
+				t.Errorf("another set: %v", err)
+			}
+		})
+	}
+}
+
+// Time alone, and what the witnesses say of it, never makes an agreement.
+func TestWitnessesConfirmNothingThatWasNotAgreed(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct{ votes []policy.Vote }{
+		"too few":  {votes(built("alpha", "x"))},
+		"conflict": {votes(built("alpha", "x"), built("beta", "y"), built("gamma", "z"))},
+	} {
+		c := newCase(newPolicy(2, 0, "alpha", "beta", "gamma"))
+		c.Votes = test.votes
+		for at := opened; at < opened+10000; at = at.Add(10 * time.Minute) {
+			d := attest.Decision{Decided: opened + 100, Set: digest("x")}
+			if err := policy.Confirm(c, d, policy.Seen{Opening: opened, Decision: at}); !errors.Is(err, policy.ErrTooLate) {
+				t.Errorf("%s, seen at %v: %v", name, at, err)
+			}
+		}
+	}
+}
+
+func until(rebuilder string, end attest.Time) func(*policy.Case) {
+	return func(c *policy.Case) { key(c, rebuilder).ValidUntil = end }
+}
+
+func from(rebuilder string, begin attest.Time) func(*policy.Case) {
+	return func(c *policy.Case) { key(c, rebuilder).ValidFrom = begin }
+}
+
+func key(c *policy.Case, rebuilder string) *policy.Rebuilder {
+	r, err := c.Policy.Rebuilder(rebuilder)
+	if err != nil {
+		panic(err)
+	}
+	return r
 }

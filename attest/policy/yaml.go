@@ -1,16 +1,28 @@
 package policy
 
 import (
+	"bytes"
+	"cmp"
+	"encoding"
+	"encoding/base64"
+	"errors"
 	"fmt"
 	"math"
+	"reflect"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/ast"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
+	"github.com/reprosign/reprosign/internal/format/yamlguard"
 )
 
 // document is the YAML form of a policy, which admins edit. The YAML is first converted to
@@ -342,4 +354,282 @@ func (p Policy) YAML() ([]byte, error) {
 		return nil, fmt.Errorf("writing policy: %w", err)
 	}
 	return out, nil
+}
+
+// keyBytesPerLine is how many bytes of an OpenPGP key one line of YAML holds: 76 characters of base64.
+const keyBytesPerLine = 57
+
+// tagDocument is the YAML form of a [TagRule], which lists the keys that may sign a
+// source's Git tags.
+type tagDocument struct {
+	Source string           `json:"source"`
+	Keys   []tagKeyDocument `json:"keys"`
+}
+
+// tagKeyDocument is the YAML form of a [TagKey], a key that may sign Git tags. Fingerprint
+// is optional and is not part of the signed policy. Admins rely on it to recognize the key,
+// so if present it must match the key.
+type tagKeyDocument struct {
+	Fingerprint string   `json:"fingerprint,omitzero"`
+	SSH         string   `json:"ssh,omitzero"`
+	OpenPGP     []string `json:"openpgp,omitzero"` // lines of base64
+}
+
+func (d tagDocument) rule() (TagRule, error) {
+	rule := TagRule{Source: d.Source}
+	for i, keyDocument := range d.Keys {
+		key, err := keyDocument.key()
+		if err != nil {
+			return TagRule{}, fmt.Errorf("tag rule %q: key %d: %w", clip(d.Source), i+1, err)
+		}
+		rule.Keys = append(rule.Keys, key)
+	}
+	return rule, nil
+}
+
+func (d tagKeyDocument) key() (TagKey, error) {
+	key := TagKey{SSH: d.SSH}
+	if d.OpenPGP != nil {
+		var err error
+		key.OpenPGP, err = base64.StdEncoding.DecodeString(strings.Join(d.OpenPGP, ""))
+		if err != nil {
+			return TagKey{}, malformed("openpgp is not base64; add the key with reprosign policy edit --tag-key")
+		}
+	}
+	if err := key.check(); err != nil {
+		return TagKey{}, err
+	}
+	if d.Fingerprint != "" && d.Fingerprint != key.Fingerprint() {
+		return TagKey{}, malformed("fingerprint %q does not belong to this %v", clip(d.Fingerprint), key)
+	}
+	return key, nil
+}
+
+func tagDocumentOf(rule TagRule) tagDocument {
+	d := tagDocument{Source: rule.Source}
+	for _, key := range rule.Keys {
+		keyDocument := tagKeyDocument{Fingerprint: key.Fingerprint(), SSH: key.SSH}
+		for line := range slices.Chunk(key.OpenPGP, keyBytesPerLine) {
+			keyDocument.OpenPGP = append(keyDocument.OpenPGP, base64.StdEncoding.EncodeToString(line))
+		}
+		d.Keys = append(d.Keys, keyDocument)
+	}
+	return d
+}
+
+// lenientTimes is a JSON option that decodes every [attest.Time] with [parseLenientTime].
+var lenientTimes = json.WithUnmarshalers(json.UnmarshalFromFunc(func(d *jsontext.Decoder, t *attest.Time) error {
+	token, err := d.ReadToken()
+	if err != nil {
+		return err
+	}
+	*t, err = parseLenientTime(token.String())
+	return err
+}))
+
+// lenientTimePattern captures the date, the hours and minutes, the seconds, and the offset.
+// It accepts a zone name only if the name means UTC, because other names, such as IST,
+// stand for several offsets.
+var lenientTimePattern = regexp.MustCompile(`(?i)^(\d{4}-\d\d?-\d\d?)` +
+	`(?:(?:T|\s+)(\d\d?:\d\d)(?:(:\d\d)(?:[.,]\d+)?)?\s*(?:Z|UTC|GMT|([+-]\d\d(?::?\d\d)?)(?: UTC)?)?)?$`)
+
+// parseLenientTime parses a time in one of the common handwritten forms. As in YAML, a time
+// without an offset is in UTC, and a date alone means the start of that day. A fraction of
+// a second is dropped.
+func parseLenientTime(text string) (attest.Time, error) {
+	if m := lenientTimePattern.FindStringSubmatch(strings.TrimSpace(text)); m != nil {
+		// Bring an offset such as "", "+02" or "+02:00" into the form "+0200".
+		offset := (strings.ReplaceAll(cmp.Or(m[4], "+00"), ":", "") + "00")[:len("+0000")]
+		t, err := time.Parse("2006-1-2 15:04:05 -0700", m[1]+" "+cmp.Or(m[2], "00:00")+cmp.Or(m[3], ":00")+" "+offset)
+		if err != nil {
+			return 0, malformed("time %q does not exist", clip(text))
+		}
+		if t.Unix() < 0 || t.UTC().Year() > 9999 {
+			return 0, malformed("time %q is outside the years 1970 to 9999", clip(text))
+		}
+		return attest.At(t), nil
+	}
+	return 0, malformed("time %q is not written like 2027-01-31, 2027-01-31T12:00:00Z or 2027-01-31 14:00 +02:00", clip(text))
+}
+
+// Bounds that keep the YAML parser's recursion shallow.
+const (
+	maxYAMLLine = 4096 // bytes in a line
+	maxYAMLFlow = 4096 // opening brackets and braces
+)
+
+// yamlToJSON converts a single YAML document to JSON, and returns the YAML node of each
+// JSON value for use in errors.
+//
+// It accepts only mappings, sequences, strings, decimal integers and booleans. Anchors,
+// tags, merge keys, null, block scalars and multiple documents are errors. Admins review
+// the YAML before they sign it, so it must not be able to mean more than it shows.
+func yamlToJSON(data []byte) ([]byte, nodesByPointer, error) {
+	data = savedtext.Decode(data)
+	if len(data) > MaxPolicy {
+		return nil, nil, malformed("%d bytes of YAML, at most %d allowed", len(data), MaxPolicy)
+	}
+	file, err := yamlguard.Parse(string(data), yamlguard.Limits{Line: maxYAMLLine, Brackets: maxYAMLFlow, NoAliases: true})
+	if err != nil {
+		return nil, nil, malformed("%v", err)
+	}
+	if len(file.Docs) == 1 && file.Docs[0].Body == nil {
+		return nil, nil, malformed("there is nothing in it but comments and blank lines")
+	}
+	if len(file.Docs) != 1 {
+		return nil, nil, malformed("%d YAML documents, expected one", len(file.Docs))
+	}
+	var out bytes.Buffer
+	w := jsonWriter{jsontext.NewEncoder(&out), nodesByPointer{}}
+	if err := w.writeValue(file.Docs[0].Body); err != nil {
+		return nil, nil, err
+	}
+	return out.Bytes(), w.nodes, nil
+}
+
+// jsonWriter encodes YAML nodes as JSON.
+type jsonWriter struct {
+	*jsontext.Encoder
+
+	nodes nodesByPointer
+}
+
+// writeValue writes node, and records it under its JSON pointer.
+func (w jsonWriter) writeValue(node ast.Node) error {
+	err := w.writeNode(node)
+	w.nodes[w.StackPointer()] = node
+	return err
+}
+
+func (w jsonWriter) writeNode(node ast.Node) error {
+	var err error
+	switch n := node.(type) {
+	case *ast.MappingNode:
+		return w.writeMapping(n.Values)
+	case *ast.MappingValueNode:
+		return w.writeMapping([]*ast.MappingValueNode{n})
+	case *ast.SequenceNode:
+		return w.writeSequence(n.Values)
+	case *ast.StringNode:
+		err = w.WriteToken(jsontext.String(n.Value))
+	case *ast.BoolNode:
+		err = w.WriteToken(jsontext.Bool(n.Value))
+	case *ast.IntegerNode:
+		// Pass the original text through, so that forms that are not JSON numbers, such as
+		// 0x10 or 010, are rejected.
+		err = w.WriteValue(jsontext.Value(n.GetToken().Value))
+	default:
+		return malformed("YAML %v at %s: only mappings, sequences, strings, integers and booleans are allowed; put words that look like something else in quotes", node.Type(), position(node))
+	}
+	if err != nil {
+		return fmt.Errorf("%w: YAML at %s: %w", attest.ErrMalformed, position(node), err)
+	}
+	return nil
+}
+
+func (w jsonWriter) writeMapping(pairs []*ast.MappingValueNode) error {
+	if err := w.WriteToken(jsontext.BeginObject); err != nil {
+		return err
+	}
+	for _, pair := range pairs {
+		key, ok := pair.Key.(*ast.StringNode)
+		if !ok {
+			return malformed("YAML at %s: key %s is not a plain word", position(pair.Key), clip(pair.Key.String()))
+		}
+		if err := w.WriteToken(jsontext.String(key.Value)); err != nil {
+			return fmt.Errorf("%w: YAML at %s: %w", attest.ErrMalformed, position(key), err)
+		}
+		if err := w.writeValue(pair.Value); err != nil {
+			return err
+		}
+	}
+	return w.WriteToken(jsontext.EndObject)
+}
+
+func (w jsonWriter) writeSequence(values []ast.Node) error {
+	if err := w.WriteToken(jsontext.BeginArray); err != nil {
+		return err
+	}
+	for _, value := range values {
+		if err := w.writeValue(value); err != nil {
+			return err
+		}
+	}
+	return w.WriteToken(jsontext.EndArray)
+}
+
+func position(node ast.Node) string {
+	if node == nil || node.GetToken() == nil || node.GetToken().Position == nil {
+		return "an unknown place"
+	}
+	at := node.GetToken().Position
+	return fmt.Sprintf("line %d, column %d", at.Line, at.Column)
+}
+
+// nodesByPointer maps each value in the converted JSON to the YAML node that it came from.
+type nodesByPointer map[jsontext.Pointer]ast.Node
+
+// explain rewrites a JSON decoding error in terms of the YAML that the admin wrote, with
+// the line, the column and the setting's name.
+func (p nodesByPointer) explain(err error) error {
+	e, ok := errors.AsType[*json.SemanticError](err)
+	if !ok {
+		return malformed("%s", attest.CleanReason(err.Error()))
+	}
+	at := e.JSONPointer
+	member := at.LastToken()
+	for list := at; member != "" && strings.Trim(member, "0123456789") == ""; { // for a list item, use the list's name
+		list = list.Parent()
+		member = list.LastToken()
+	}
+	for p[at] == nil && at != "" { // an unknown position falls back to its parent's
+		at = at.Parent()
+	}
+	where := position(p[at])
+	if member == "" {
+		member = "the whole file"
+	}
+	switch {
+	case errors.Is(err, json.ErrUnknownName):
+		return malformed("%s: there is no setting %q here", where, clip(member))
+	case e.Err != nil:
+		return malformed("%s: %s: %s", where, clip(member), strings.TrimPrefix(e.Err.Error(), attest.ErrMalformed.Error()+": "))
+	}
+	return malformed("%s: %s is %s, must be %s", where, clip(member), describeJSONKind(e.JSONKind), describeGoType(e.GoType))
+}
+
+func describeJSONKind(k jsontext.Kind) string {
+	switch k {
+	case jsontext.KindString:
+		return "text"
+	case jsontext.KindNumber:
+		return "a number"
+	case jsontext.KindTrue, jsontext.KindFalse:
+		return "true or false"
+	case jsontext.KindBeginArray:
+		return "a list"
+	default:
+		return "a group of settings"
+	}
+}
+
+func describeGoType(t reflect.Type) string {
+	if t == nil {
+		return "something else"
+	}
+	if reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) {
+		return "text; if it looks like a number, put it in quotes"
+	}
+	switch t.Kind() {
+	case reflect.String:
+		return "text; if it looks like a number, put it in quotes"
+	case reflect.Bool:
+		return "true or false"
+	case reflect.Slice:
+		return "a list"
+	case reflect.Struct:
+		return "a group of settings"
+	default:
+		return "a whole number, without quotes"
+	}
 }

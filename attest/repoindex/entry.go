@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/reprosign/reprosign/attest"
 )
@@ -105,4 +106,165 @@ func (e *Entry) setSHA256(text []byte) error {
 		return fmt.Errorf("package %.80q has no SHA256 of 64 hexadecimal digits, so withdrawals cannot be checked", e.Name)
 	}
 	return nil
+}
+
+// Limits of a whole index. They bound the memory of callers that keep its entries. All
+// architectures of Debian 12 together have 600,000 entries, with 60 MB of names, versions,
+// architectures and file names.
+const (
+	maxEntries = 2 << 20
+	maxFiles   = 1 << 20   // different file names
+	maxText    = 128 << 20 // bytes in names, versions, architectures and file names
+)
+
+// indexTally enforces the rules that span all entries of an index: the limits above, and
+// that each file name has only one digest.
+type indexTally struct {
+	entries, text int
+	digests       map[string]attest.Digest // by file name
+}
+
+// newTally returns a tally whose map is preallocated for the entries of the longest list,
+// because growing the map takes twice the time.
+func newTally(lists []List) indexTally {
+	const typicalEntrySize = 768 // bytes
+	var longest int64
+	for _, l := range lists {
+		longest = max(longest, l.Size)
+	}
+	return indexTally{digests: make(map[string]attest.Digest, min(longest, MaxList)/typicalEntrySize)}
+}
+
+// addEntry counts an entry, and returns an error if the index now breaks a rule.
+func (t *indexTally) addEntry(e Entry) error {
+	if err := t.count(e); err != nil {
+		return err
+	}
+	return t.addFile(e)
+}
+
+// count adds e to the totals and checks their limits. Unlike [indexTally.addEntry] it does
+// not check the file's digest, so use it alone only for a repetition of an entry that
+// addEntry has accepted.
+func (t *indexTally) count(e Entry) error {
+	t.entries++
+	t.text += len(e.Name) + len(e.Version) + len(e.Architecture) + len(e.File)
+	if e.Source != e.Name || e.SourceVersion != e.Version {
+		t.text += len(e.Source) + len(e.SourceVersion)
+	}
+	if t.entries > maxEntries || t.text > maxText {
+		return malformed("index has more than %d entries, or more than %d bytes of names and versions", maxEntries, maxText)
+	}
+	return nil
+}
+
+// addFile records the digest of e's file. It returns an error if the file was listed with
+// another digest, or if there are too many files.
+func (t *indexTally) addFile(e Entry) error {
+	if t.digests == nil {
+		t.digests = make(map[string]attest.Digest)
+	}
+	key := e.File
+	if key == "" {
+		// Key an entry without a file name by its digest. The NUL prevents a collision with
+		// a real name.
+		key = "\x00" + e.SHA256.String()
+	}
+	if earlier, known := t.digests[key]; known && earlier != e.SHA256 {
+		return malformed("file %.80q is listed with two different SHA256 values", e.File)
+	}
+	t.digests[key] = e.SHA256
+	if len(t.digests) > maxFiles {
+		return malformed("index has more than %d files", maxFiles)
+	}
+	return nil
+}
+
+// alphabet is a set of ASCII characters that are allowed in a name, version or path.
+type alphabet [128]bool
+
+func alphabetOf(characters string) *alphabet {
+	var a alphabet
+	for _, c := range characters {
+		a[c] = true
+	}
+	return &a
+}
+
+const (
+	lowerAlphanumeric = "0123456789abcdefghijklmnopqrstuvwxyz"
+	alphanumeric      = lowerAlphanumeric + "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+)
+
+var (
+	firstCharacters = alphabetOf(alphanumeric)
+	debianName      = alphabetOf(lowerAlphanumeric + "+-.")  // dpkg treats Foo as foo
+	underscoredName = alphabetOf(lowerAlphanumeric + "+-._") // Debian names as clients accept them, with underscores
+	debianVersion   = alphabetOf(alphanumeric + "+-.:~")
+	pacmanName      = alphabetOf(alphanumeric + "+-._@")
+	pacmanVersion   = alphabetOf(alphanumeric + "+-._:~")
+	architecture    = alphabetOf(lowerAlphanumeric + "-_") // pacman has x86_64
+	pathCharacters  = alphabetOf(alphanumeric + "+-.:~_@^=,/")
+)
+
+// checkWord returns an error unless text consists of characters of a and begins with a
+// letter or digit. The message has no subject; the caller prefixes the field's name.
+func (a *alphabet) checkWord(text string) error {
+	if text == "" {
+		return errors.New("is missing")
+	}
+	for i, c := range text {
+		if c >= 128 || !a[c] {
+			return fmt.Errorf("%.80q has the character %q", text, c)
+		}
+		if i == 0 && !firstCharacters[c] {
+			return fmt.Errorf("%.80q begins with %q", text, c)
+		}
+	}
+	return nil
+}
+
+// checkPath returns an error unless name is a plain relative path. It may contain only
+// pathCharacters, must begin with a letter or digit, and may have no element that is empty
+// or begins with a dot. This rules out parent directories, percent escapes and URLs with a
+// host, which could lead a client to another place.
+func checkPath(name string) error {
+	if err := pathCharacters.checkWord(name); err != nil {
+		return err
+	}
+	if strings.Contains(name, "//") || strings.Contains(name, "/.") || strings.HasSuffix(name, "/") {
+		return fmt.Errorf("%.80q has a part that is empty or begins with a dot", name)
+	}
+	return nil
+}
+
+// parseSize reads a count of bytes in decimal digits. An empty text is 0.
+func parseSize(text []byte) (int64, error) {
+	const tooLarge = 1e15 // no file is this large, and n cannot overflow below it
+	var n int64
+	for _, c := range text {
+		isDigit := c >= '0' && c <= '9'
+		n = 10*n + int64(c-'0')
+		if !isDigit || n >= tooLarge {
+			return 0, fmt.Errorf("%.80q is not a number of bytes", text)
+		}
+	}
+	return n, nil
+}
+
+// isBlank reports whether r is ASCII white space, which apt skips.
+func isBlank(r rune) bool { return r == ' ' || r >= '\t' && r <= '\r' }
+
+// isControl reports whether r is a control character of ASCII.
+func isControl(r rune) bool { return r < ' ' || r == 0x7f }
+
+// toLower converts ASCII letters to lower case in place. Like the clients, it leaves other
+// letters unchanged.
+func toLower(text []byte) []byte {
+	for i, c := range text {
+		if c >= 'A' && c <= 'Z' {
+			text[i] += 'a' - 'A'
+		}
+	}
+	return text
 }

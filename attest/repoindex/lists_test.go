@@ -8,12 +8,16 @@ import (
 	"hash/crc32"
 	"io"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 var endings = []string{"", ".gz", ".zst", ".bz2", ".xz", ".lz4", ".lzma"}
@@ -205,5 +209,180 @@ func TestErrorsOfTheCallerEndTheReading(t *testing.T) {
 	}
 	if err := release.Read(broken, nil, nil); !errors.Is(err, iotest.ErrTimeout) || errors.Is(err, repoindex.ErrMalformed) {
 		t.Errorf("got %v, want the error of the reader", err)
+	}
+}
+
+// memory is a reader that keeps all entries that it has seen.
+type memory struct {
+	known    map[repoindex.TextID]repoindex.Entry
+	recalled int
+}
+
+func newMemory() *memory { return &memory{known: map[repoindex.TextID]repoindex.Entry{}} }
+
+func (m *memory) recall(text repoindex.TextID) (repoindex.Entry, bool) {
+	e, known := m.known[text]
+	if known {
+		m.recalled++
+	}
+	return e, known
+}
+
+// wantAsFirstTime reads a list, and requires the entries and the error that a reader without memory gets.
+func (m *memory) wantAsFirstTime(t *testing.T, list string) {
+	t.Helper()
+	files := repository{main: []byte(list)}
+	release, err := repoindex.ParseRelease([]byte(files.release()))
+	testkit.Check(t, err)
+	var got []repoindex.Entry
+	err = release.ReadAgain(files.open, nil, m.recall, func(e repoindex.Entry) error {
+		text := e.Text
+		e.Text = repoindex.TextID{}
+		m.known[text] = e
+		got = append(got, e)
+		return nil
+	})
+	want, wantErr := readList(list)
+	// cmp takes seconds for a long list, so it only describes a failure.
+	if !reflect.DeepEqual(want, got) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
+		t.Errorf("error %v, want %v; want - got +:\n%s", err, wantErr, cmp.Diff(want, got))
+	}
+}
+
+func TestNearlyAllEntriesOfALongListAreRecalled(t *testing.T) {
+	t.Parallel()
+	const entries = 5000
+	var list strings.Builder
+	for i := range entries {
+		list.WriteString(entry(fmt.Sprint("p", i), 1))
+	}
+	m := newMemory()
+	m.wantAsFirstTime(t, list.String())
+	m.wantAsFirstTime(t, entry("new", 2)+list.String())
+	if m.recalled < entries*99/100 {
+		t.Errorf("%d of %d entries were recalled", m.recalled, entries)
+	}
+}
+
+func FuzzRecallingChangesNeitherEntriesNorErrors(f *testing.F) {
+	a, b, c := entry("a", 1), entry("b", 2), entry("c", 3)
+	open := strings.TrimSuffix(b, "\n")
+	for _, list := range []string{
+		generateList(newRandom(1)),
+		a + open + "Depends: c\n\n",
+		a + open + " more\n\n",
+		a + open + "\r\n" + c, // two entries before the first pair of line feeds
+		a + open + " \n" + c,
+		a + "\n" + b + "\n" + c,
+		a + " \n" + b,
+		a + b + c + "no field\n",
+		entry("b", 9) + b, // one file with two digests
+		a + open,
+	} {
+		f.Add(a+b+c, list)
+	}
+	f.Fuzz(func(t *testing.T, earlier, later string) {
+		m := newMemory()
+		for _, list := range []string{earlier, later, later, earlier + later} {
+			m.wantAsFirstTime(t, list)
+		}
+	})
+}
+
+// withLists returns a repository with the lists a/Packages, b/Packages and so on, each in two forms.
+func withLists(t *testing.T, texts ...string) repository {
+	t.Helper()
+	files := repository{}
+	for i, text := range texts {
+		name := fmt.Sprintf("%c/Packages", 'a'+i)
+		files[name] = []byte(text)
+		files[name+".gz"] = pack(t, ".gz", []byte(text))
+	}
+	return files
+}
+
+// readAgain is [repository.read] with ReadAgain. It also returns the files that were opened.
+func (r repository) readAgain(t *testing.T, release string, mayMiss func(string) bool) (entries []repoindex.Entry, opened []string, err error) {
+	t.Helper()
+	open := func(f repoindex.File) (io.ReadCloser, error) {
+		opened = append(opened, f.Name)
+		return r.open(f)
+	}
+	err = testkit.Must(repoindex.ParseRelease([]byte(release))).ReadAgain(open, mayMiss, newMemory().recall, func(e repoindex.Entry) error {
+		e.Text = repoindex.TextID{}
+		entries = append(entries, e)
+		return nil
+	})
+	return entries, opened, err
+}
+
+func TestARepeatedListGivesItsEntriesWithoutBeingOpened(t *testing.T) {
+	t.Parallel()
+	one, two := entry("a", 1)+entry("b", 2), entry("c", 3)
+	files := withLists(t, one, one, one, two, two, one)
+	got, opened, err := files.readAgain(t, files.release(), nil)
+	testkit.Check(t, err)
+	if diff := cmp.Diff(testkit.Must(files.read(files.release(), nil)), got); diff != "" {
+		t.Errorf("want - got +:\n%s", diff)
+	}
+	if want := "a/Packages a/Packages.gz d/Packages d/Packages.gz f/Packages f/Packages.gz"; strings.Join(opened, " ") != want {
+		t.Errorf("%q were opened, want %s", opened, want)
+	}
+}
+
+func TestAnEqualListDoesNotHideAnotherCompressedForm(t *testing.T) {
+	t.Parallel()
+	honest, planted := entry("a", 1), entry("b", 2)
+	for name, change := range map[string]func(repository){
+		"another content": func(r repository) { r["b/Packages.gz"] = pack(t, ".gz", []byte(planted)) },
+		"a further form":  func(r repository) { r["b/Packages.xz"] = []byte(planted) },
+		"another ending": func(r repository) {
+			r["b/Packages.xz"] = r["b/Packages.gz"]
+			delete(r, "b/Packages.gz")
+		},
+	} {
+		files := withLists(t, honest, honest)
+		change(files)
+		if _, _, err := files.readAgain(t, files.release(), nil); err == nil {
+			t.Errorf("%s is accepted", name)
+		}
+	}
+}
+
+func TestAnEqualListDoesNotHideAnotherSHA512(t *testing.T) {
+	t.Parallel()
+	files := withLists(t, entry("a", 1), entry("a", 1))
+	other := withLists(t, entry("a", 1), entry("b", 2))
+	other["b/Packages.gz"] = files["b/Packages.gz"]
+	release := files.release() + strings.TrimPrefix(other.release512(), other.release())
+	testkit.Must(repoindex.ParseRelease([]byte(release)))
+	if _, _, err := files.readAgain(t, release, nil); err == nil {
+		t.Error("the second list is accepted")
+	}
+}
+
+func TestAListThatMayBeMissingDoesNotVouchForAnEqualList(t *testing.T) {
+	t.Parallel()
+	files := withLists(t, entry("a", 1), entry("a", 1))
+	release := files.release()
+	delete(files, "a/Packages.gz")
+	delete(files, "b/Packages.gz")
+	_, _, err := files.readAgain(t, release, func(name string) bool { return name == "a/Packages.gz" })
+	if !errors.Is(err, repoindex.ErrMissing) {
+		t.Errorf("got %v, want that b/Packages.gz is missing", err)
+	}
+}
+
+func TestTheEntriesOfRepeatedListsCountTowardsTheLimit(t *testing.T) {
+	t.Parallel()
+	list := []byte(strings.Repeat("Package: a\nSHA256: "+strings.Repeat("1", 64)+"\n\n", 1<<14))
+	files := repository{}
+	for i := range 1<<7 + 1 {
+		files[fmt.Sprintf("%03d/Packages", i)] = list
+	}
+	release := testkit.Must(repoindex.ParseRelease([]byte(files.release())))
+	err := release.ReadAgain(files.open, nil, newMemory().recall, func(repoindex.Entry) error { return nil })
+	if err == nil || !strings.Contains(err.Error(), "2097152 entries") {
+		t.Errorf("got %v, want the limit of entries", err)
 	}
 }

@@ -3,7 +3,9 @@ package repoindex
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -153,4 +155,156 @@ func releaseOf(p *Paragraph) (*Release, error) {
 	r.Files = files
 	r.Lists, err = listsOf(files, lines)
 	return r, err
+}
+
+// releaseFiles collects the files that a Release file lists. A Release file has a section
+// for each hash function, with one line per file. apt merges the sections: it knows every
+// file that any section names, and takes its size from the first section. So the section
+// SHA256 must name all package lists, and the other sections must not contradict it.
+type releaseFiles struct {
+	files       []File
+	lines       []int          // the line on which each file is first named
+	indexByName map[string]int // the index in files, by name
+}
+
+// filesOf returns the files that have a SHA-256 and a plain path (see [checkPath]), and
+// their line numbers.
+func filesOf(p *Paragraph) (files []File, lines []int, err error) {
+	all := releaseFiles{indexByName: make(map[string]int)}
+	// SHA256 comes first, because addLine compares the other sections with it.
+	for _, section := range []string{"SHA256", "SHA512", "SHA1", "MD5Sum"} {
+		f := p.findField(section)
+		digests := make(map[string]string) // by name
+		number := f.line
+		for line := range bytes.Lines(p.text[f.begin:f.end]) {
+			if words := strings.FieldsFunc(string(line), isBlank); len(words) > 0 {
+				if err := all.addLine(section, words, number, digests); err != nil {
+					return nil, nil, fmt.Errorf("line %d: %w", number, err)
+				}
+			}
+			number++
+		}
+	}
+	return all.files, all.lines, nil
+}
+
+// addLine records the words of a line. digests holds the digests from earlier lines of the same section.
+func (r *releaseFiles) addLine(section string, words []string, line int, digests map[string]string) error {
+	// apt ignores line breaks here, so with another number of words it would group them
+	// differently than other programs.
+	if len(words) != 3 {
+		return fmt.Errorf("%.80q is not digest, size and name", strings.Join(words, " "))
+	}
+	digest, name := words[0], words[2]
+	size, err := parseSize([]byte(words[1]))
+	if err != nil {
+		return fmt.Errorf("size %w", err)
+	}
+	if len(name) > maxPath {
+		return fmt.Errorf("path has more than %d bytes", maxPath)
+	}
+
+	index, known := r.indexByName[name]
+	earlier, repeated := digests[name]
+	digestDiffers := repeated && earlier != digest
+	sizeDiffers := known && r.files[index].Size != size
+	if digestDiffers || sizeDiffers {
+		return fmt.Errorf("file %.80q is named with two different digests or sizes", name)
+	}
+	digests[name] = digest
+
+	// The signer can check a file only if the file has a plain path and a SHA-256. An
+	// unchecked list could offer any package to clients, so it is an error. Other files
+	// describe no packages, and are ignored.
+	if err := checkPath(name); err != nil {
+		if listOf(name) == "" {
+			return nil
+		}
+		return fmt.Errorf("list without a plain path: %w", err)
+	}
+	if !known && section != "SHA256" {
+		if listOf(name) == "" {
+			return nil
+		}
+		return fmt.Errorf("list %.80s is in %s and not in SHA256", name, section)
+	}
+
+	if !known {
+		index = len(r.files)
+		r.indexByName[name] = index
+		r.files = append(r.files, File{Name: name, Size: size})
+		r.lines = append(r.lines, line)
+	}
+	switch section {
+	case "SHA256":
+		return r.files[index].SHA256.UnmarshalText([]byte(digest))
+	case "SHA512":
+		return r.files[index].SHA512.UnmarshalText([]byte(digest))
+	default:
+		return nil
+	}
+}
+
+// These are the parts of the patterns in timeForms. apt looks only at the first three
+// letters of the weekday, and ignores a fraction of a second. apt accepts only the zone
+// UTC, but in several spellings.
+const (
+	weekdayPart = `^(?i:sun|mon|tue|wed|thu|fri|sat)`
+	dayPart     = `0*(?P<day>\d\d?)`
+	monthPart   = `(?P<month>[A-Za-z]{3,9})\.?`
+	clockPart   = `(?P<hour>\d\d?):(?P<minute>\d\d?):(?P<second>\d\d?)(?:[.,]\d+)?`
+	zonePart    = `(?:UTC|GMT|Z|[+-]?0+)$`
+)
+
+// timeForms are the forms that apt reads, with single spaces between the words.
+var timeForms = [...]struct {
+	pattern *regexp.Regexp
+	century int // added to the year
+}{
+	// RFC 1123: Sun, 06 Nov 1994 08:49:37 GMT
+	{regexp.MustCompile(weekdayPart + `, ` + dayPart + ` ?` + monthPart + ` (?P<year>\d{4}) ` + clockPart + ` ` + zonePart), 0},
+	// asctime: Sun Nov 6 08:49:37 1994
+	{regexp.MustCompile(weekdayPart + ` ` + monthPart + ` ` + dayPart + ` ` + clockPart + ` (?P<year>\d{4})$`), 0},
+	// RFC 850: Sunday, 06-Nov-94 08:49:37 GMT
+	{regexp.MustCompile(weekdayPart + `\S+, ` + dayPart + `-` + monthPart + `-(?P<year>\d{1,4}) ` + clockPart + ` ` + zonePart), 1900},
+}
+
+// parseTime parses a time in a Release file as apt does. It rejects values for which apt
+// would have to guess, such as an unknown month or February 30.
+func parseTime(text string) (time.Time, error) {
+	spaced := strings.Join(strings.FieldsFunc(text, isBlank), " ")
+	for _, form := range timeForms {
+		match := form.pattern.FindStringSubmatch(spaced)
+		if match == nil {
+			continue
+		}
+		part := func(name string) int {
+			n, _ := strconv.Atoi(match[form.pattern.SubexpIndex(name)]) // at most four digits
+			return n
+		}
+		year := form.century + part("year")
+		month := monthOf(match[form.pattern.SubexpIndex("month")])
+		day, hour, minute, second := part("day"), part("hour"), part("minute"), part("second")
+
+		// time.Date turns the 30th of February into a day in March, so a time exists only if its parts
+		// come back unchanged. The seconds are added afterwards, because a leap second changes the minute.
+		t := time.Date(year, month, day, hour, minute, 0, 0, time.UTC)
+		const leapSecond = 60
+		dayExists := t.Month() == month && t.Day() == day
+		clockExists := t.Hour() == hour && t.Minute() == minute && second <= leapSecond
+		if year >= 1900 && dayExists && clockExists {
+			return t.Add(time.Duration(second) * time.Second), nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("%.80q is not a time in UTC like %q", text, "Fri, 02 Jan 2026 03:04:05 UTC")
+}
+
+// monthOf returns the month whose English name begins with text, or 0.
+func monthOf(text string) time.Month {
+	for month := time.January; month <= time.December; month++ {
+		if name := month.String(); strings.EqualFold(text, name[:min(len(name), len(text))]) {
+			return month
+		}
+	}
+	return 0
 }

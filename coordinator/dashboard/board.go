@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/rebuilderd"
 	"github.com/reprosign/reprosign/coordinator/dashboard/internal/response"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/settings"
 )
 
 // requestTime is the timeout of a request other than an event stream, not counting a long
@@ -266,4 +269,44 @@ func (c *statusRecorder) Unwrap() http.ResponseWriter { return c.ResponseWriter 
 func (c *statusRecorder) WriteHeader(status int) {
 	c.status = status
 	c.ResponseWriter.WriteHeader(status)
+}
+
+// SetOwner makes every page name the project or company that the board belongs to. The address is
+// an https, http or mailto URL, or empty. Call SetOwner before [Board.Handler].
+func (b *Board) SetOwner(name, address string) error {
+	owner := settings.Owner{Name: strings.TrimSpace(name), URL: address}
+	if err := owner.Check(); err != nil {
+		return err
+	}
+	pageTemplates, err := loadTemplates() // load a copy, because other boards use the shared templates
+	if err != nil {
+		return fmt.Errorf("loading the dashboard's pages: %w", err)
+	}
+	pageTemplates.owner = owner
+	b.templates = pageTemplates
+	return nil
+}
+
+// linkOwner names the owner in a Link header (RFC 8288), if the owner has a URL. Responses
+// such as the export have no place for the owner in their body, because programs read every
+// line as a package.
+func linkOwner(h http.Header, owner settings.Owner) {
+	if owner.URL == "" {
+		return
+	}
+	title := strings.ReplaceAll(url.QueryEscape(owner.Name), "+", "%20")
+	h.Set("Link", fmt.Sprintf(`<%s>; rel="author"; title*=UTF-8''%s`, owner.URL, title))
+}
+
+// SetInstallPage makes the pages link to the instructions for installing the packages. find
+// returns an https or http URL, or "" for no link. The board calls find each time that it
+// needs the link, so a new address needs no restart. Call SetInstallPage before
+// [Board.Handler].
+func (b *Board) SetInstallPage(find func() string) { b.findInstallPage = find }
+
+func (b *Board) installPage() string {
+	if b.findInstallPage == nil {
+		return ""
+	}
+	return b.findInstallPage()
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
@@ -16,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/outsidetag"
 	"github.com/reprosign/reprosign/internal/release/pkgstatus"
+	"github.com/reprosign/reprosign/internal/release/reason"
 )
 
 // maxAttempts bounds the other attempts that a page lists.
@@ -364,4 +366,251 @@ func hasEarlierSignature(v *coordinator.View) bool {
 		}
 	}
 	return false
+}
+
+// headOf returns the headline for the state of v. A release is one attempt at a request; if
+// it fails and is not final, another attempt follows.
+func headOf(v *coordinator.View) string {
+	switch v.State {
+	case bus.StateSigned:
+		return "Signed"
+	case bus.StateAgreed:
+		return "Agreed"
+	case bus.StateLogged:
+		return "Decided"
+	case bus.StateBuilding:
+		return "Waiting"
+	case bus.StateHeld:
+		return "Held"
+	case bus.StateConflict, bus.StateExpired:
+		if !v.Final {
+			return "This attempt ended"
+		}
+		return "Not signed"
+	case bus.StateWithdrawn:
+		return "Withdrawn"
+	case bus.StateStolen:
+		return "Rests on a stolen key"
+	}
+	return string(v.State)
+}
+
+// sentenceOf returns the sentence that follows the headline. It is the reason that the
+// coordinator gives, without a prefix that would repeat the headline. The dashboard does
+// not evaluate the votes again.
+func sentenceOf(v *coordinator.View) string {
+	return strings.TrimPrefix(v.Reason, "withdrawn: ") + "."
+}
+
+// nextStep returns advice for a release that rests on a stolen key, or that was the last
+// attempt at its request and ended in a conflict or expired. For other releases it returns
+// "". git is true for a release from a Git tag, and found describes how the builds differ;
+// it may be nil.
+func nextStep(v *coordinator.View, git bool, found *bus.Differences) string {
+	if v.State == bus.StateStolen {
+		return reason.AfterTheft
+	}
+	// There is no advice if the release can still change, if it is not the newest
+	// attempt, or if it ended neither in a conflict nor by expiry.
+	if !v.Final || v.Newest != v.Release || v.State != bus.StateConflict && v.State != bus.StateExpired {
+		return ""
+	}
+	return reason.Ended{Release: v.Release, Reason: v.Reason, Code: v.Code, Diagnosis: v.Diagnosis, Git: git, Differences: found}.NextStep()
+}
+
+// These limit the end of a failed build's log that the page of a release shows.
+const (
+	tailLines = 20
+	tailBytes = 4 << 10
+)
+
+// addFailure sets r.Failed if the release ended in a conflict because its build failed and
+// no rebuilder could build it. If the log of a failed build is available, it then also sets
+// r.FailedBy and r.LogEnd.
+func (b *Board) addFailure(ctx context.Context, r *Release) error {
+	r.Failed = r.State == bus.StateConflict && reason.Ended{Reason: r.Reason, Code: r.Code, Differences: r.Differences}.BuildFailed()
+	if !r.Failed {
+		return nil
+	}
+	i := slices.IndexFunc(r.Differences.Builds, func(b bus.BuildOf) bool { return b.Outcome == attest.BuildFailed && b.Log != nil })
+	if i < 0 {
+		return nil
+	}
+	r.FailedBy = r.Differences.Builds[i].Rebuilder
+	log, err := b.reader.BuildLog(ctx, r.Release, r.FailedBy)
+	if errors.Is(err, coordinator.ErrNotFound) { // it was removed just now
+		return nil
+	}
+	r.LogEnd = tail(log)
+	return err
+}
+
+// tail returns the last lines of a log, without control characters.
+func tail(log []byte) string {
+	lines := strings.Split(strings.TrimSpace(string(log[max(0, len(log)-tailBytes):])), "\n")
+	lines = lines[max(0, len(lines)-tailLines):]
+	for i, line := range lines {
+		if line != "" {
+			lines[i] = attest.CleanReason(strings.ReplaceAll(line, "\t", "    "))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// requestOf reads the publisher's request for the release v from the log. It returns the
+// zero value if the published log does not hold the request, because the entry is too new
+// or was written by an old version.
+func (b *Board) requestOf(ctx context.Context, v *coordinator.View) (attest.Request, error) {
+	body, err := b.reader.Body(ctx, v.Request)
+	if errors.Is(err, coordinator.ErrNotFound) {
+		return attest.Request{}, nil
+	}
+	if err != nil {
+		return attest.Request{}, err
+	}
+	e, err := attest.ParseEnvelope(body)
+	if err != nil {
+		return attest.Request{}, err
+	}
+	return attest.ParseRequest(e.Payload)
+}
+
+// gitOf returns the tag and the commit of a release. It returns nil if the release is not
+// from Git, or if [Board.requestOf] finds no request.
+func (b *Board) gitOf(ctx context.Context, v *coordinator.View) (*evidence.Git, error) {
+	request, err := b.requestOf(ctx, v)
+	if err != nil || request.Recipe.Backend != attest.GitBackend {
+		return nil, err
+	}
+	rules, err := b.policies.byDigest(ctx, v.Policy)
+	if err != nil {
+		return nil, err
+	}
+	return evidence.GitOf(rules, request), nil
+}
+
+// namedByPublisher returns a warning if only the publisher vouches for the source name or
+// version of a file of the decided release v, as [evidence.NamedByPublisher] defines it. It
+// returns "" otherwise, and for the zero request.
+func namedByPublisher(request attest.Request, v *coordinator.View) string {
+	if request.Recipe.Backend == "" {
+		return ""
+	}
+	artifacts := make(attest.Artifacts, len(v.Artifacts))
+	for i, a := range v.Artifacts {
+		artifacts[i] = a.Artifact
+	}
+	// Drop the label "named by the publisher: ", and keep the explanation.
+	_, why, _ := strings.Cut(evidence.NamedByPublisher(request.Recipe.Backend, artifacts), ": ")
+	return why
+}
+
+// mostTries bounds the tries that the page of a release lists. Tries are releases that
+// build the same thing: they have the same suite, source, version, architecture and part
+// (Debian's "any" or "all" packages).
+const mostTries = 100
+
+// summaries converts views into the rows that a list of releases shows.
+func (b *Board) summaries(ctx context.Context, views []*coordinator.View) ([]Summary, error) {
+	all := make([]Summary, len(views))
+	if len(views) == 0 {
+		return all, nil
+	}
+	ids := make([]attest.Digest, len(views))
+	for i, v := range views {
+		ids[i] = v.Release
+	}
+	parts, err := b.reader.Parts(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	tries, err := b.reader.Tries(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	compared, err := b.reader.Reproductions(ctx, ids)
+	if err != nil {
+		return nil, err
+	}
+	for i, v := range views {
+		s := summarize(v)
+		s.Comparison = compared[v.Release].Comparison
+		s.Part = parts[v.Release]
+		s.Try = 1 + slices.Index(tries[v.Release], v.Release)
+		s.Tries = len(tries[v.Release])
+		if s.Insecure, err = b.marks.insecure(ctx, v.Policy); err != nil {
+			return nil, err
+		}
+		all[i] = s
+	}
+	return all, nil
+}
+
+// listed returns the summaries of at most limit releases that match f, newest first.
+func (b *Board) listed(ctx context.Context, f coordinator.Filter, limit int) ([]Summary, error) {
+	views, err := b.reader.Releases(ctx, f, limit)
+	if err != nil {
+		return nil, err
+	}
+	return b.summaries(ctx, views)
+}
+
+// triesOf returns the last mostTries tries of the same build as v, oldest first. v itself
+// counts as a try. The result is empty if v is the only one.
+func (b *Board) triesOf(ctx context.Context, v *coordinator.View) ([]Summary, error) {
+	tries, err := b.reader.Tries(ctx, []attest.Digest{v.Release})
+	ids := tries[v.Release]
+	if err != nil || len(ids) <= 1 {
+		return nil, err
+	}
+	views, err := b.reader.ReleasesOf(ctx, ids[max(0, len(ids)-mostTries):])
+	if err != nil {
+		return nil, err
+	}
+	all, err := b.summaries(ctx, views)
+	slices.SortFunc(all, func(a, b Summary) int { return a.Try - b.Try })
+	return all, err
+}
+
+// Complaint is a rebuilder's public proof that the decision on a release left out its
+// statement, although the coordinator had signed a receipt for that statement. See
+// [attest.Complaint].
+type Complaint struct {
+	Rebuilder string      `json:"rebuilder"`
+	Operator  string      `json:"operator"`
+	Sentence  string      `json:"sentence"`
+	At        attest.Time `json:"at"` // when the coordinator stored it
+	// Index is the complaint's position in the log.
+	Index     int64  `json:"index"`
+	Entry     string `json:"entry"`     // URL of the log entry
+	Complaint string `json:"complaint"` // URL of the signed complaint
+	Receipt   string `json:"receipt"`   // URL of the receipt that confirms the statement
+	Statement string `json:"statement"` // URL of the statement that the decision omits
+}
+
+func (b *Board) complaintsOf(ctx context.Context, release attest.Digest) ([]Complaint, error) {
+	all, err := b.reader.Complaints(ctx, release)
+	if err != nil {
+		return nil, err
+	}
+	var out []Complaint
+	for _, c := range all {
+		out = append(out, Complaint{
+			Rebuilder: c.Rebuilder, Operator: c.Operator, Sentence: describeComplaint(c), At: c.At, Index: c.LogIndex,
+			Entry:     fmt.Sprintf("/log/%d", c.LogIndex),
+			Complaint: fmt.Sprintf("/body/%v", c.Complaint), Receipt: fmt.Sprintf("/body/%v", c.Receipt), Statement: fmt.Sprintf("/body/%v", c.Statement),
+		})
+	}
+	return out, nil
+}
+
+// describeComplaint says in one sentence what a rebuilder complains about.
+func describeComplaint(c coordinator.ComplaintView) string {
+	// A rebuilder's statement is a vote, or a report that its build failed.
+	what := "report"
+	if c.Vote {
+		what = "vote"
+	}
+	return fmt.Sprintf("%s of %s complains that this decision leaves out its %s, although a signed receipt of the coordinator confirms that it is counted.",
+		c.Rebuilder, c.Operator, what)
 }

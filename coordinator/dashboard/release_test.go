@@ -7,11 +7,15 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/dashboard"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/release/reason"
+	"github.com/reprosign/reprosign/internal/test/storetest"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -276,4 +280,243 @@ func TestFourDifferentBuildsAreCalledSoAlthoughTheLastCameLate(t *testing.T) {
 	h.reword()
 	page := h.page("/releases/" + n.ID.String())
 	wantText(t, page, "<b>Not signed:</b> all 4 builds differ, but 3 must agree", "built by <b>operator-4</b>")
+}
+
+// newGitFixture is a fixture whose policy names keys for the tags of hello.
+func newGitFixture(t testing.TB) *fixture {
+	return fixtureOn(t, storetest.Borrow(t), 0, evidencetest.FromGit(evidencetest.TagRule("hello", "ann", "bob")).Change)
+}
+
+// signedFromGit brings a release from Git all the way, and returns the path of its page.
+func (h *fixture) signedFromGit(source string, from attest.GitSource) string {
+	h.t.Helper()
+	n := h.claim(source, "1.2", nil, func(r *attest.Request) { r.Recipe = evidencetest.GitRecipe(from) })
+	b := build(h.t, source, source+"_1.2_amd64.deb")
+	for i := range rebuilders {
+		h.vote(n.ID, i, b)
+	}
+	h.decide()
+	h.publish()
+	h.sign()
+	h.publish()
+	return "/releases/" + n.ID.String()
+}
+
+func TestPagesSayWhoChoseTheCommit(t *testing.T) {
+	t.Parallel()
+	h, from := newGitFixture(t), evidencetest.Git()
+	from.Repository, from.Tag = `javascript:alert("<i>")`, "<i>v1.2"
+	for source, want := range map[string]evidence.Chooser{"hello": evidence.ChosenByTagKey, "other": evidence.ChosenByPublisher} {
+		path := h.signedFromGit(source, from)
+		release := decode[dashboard.Release](h, "/api/v1"+path).Git
+		latest := decode[dashboard.PackagePage](h, "/api/v1/sources/"+source).Latest[0].Git
+		for _, got := range []*evidence.Git{release, latest, decode[dashboard.Differences](h, "/api/v1"+path+"/differences").Git} {
+			if got == nil || got.GitSource != from || got.ChosenBy != want {
+				t.Errorf("%s: %+v", source, got)
+			}
+		}
+		wantText(t, h.page(path), from.Subdirectory)
+		for _, page := range []string{h.page(path), h.page("/packages/" + source)} {
+			wantText(t, page, from.Commit, from.Tag, from.Repository, "publisher says")
+			wantNoText(t, page, "<i>", `="javascript`)
+			if strings.Contains(page, "The publisher chose the commit") != (want == evidence.ChosenByPublisher) {
+				t.Errorf("%s: the page does not fit the chooser %s:\n%s", source, want, page)
+			}
+		}
+		wantText(t, h.page(path), append(release.TagKeys, from.Image)...)
+		wantText(t, h.page(path), "reprosign verify --dir dist", "gpg --verify "+source+"_1.2_amd64.deb.asc ")
+	}
+}
+
+func TestAReleasePageNamesInputsThatAreNotInTheTag(t *testing.T) {
+	t.Parallel()
+	h := newGitFixture(t)
+	recipe := evidencetest.GitRecipe(evidencetest.Git())
+	recipe.Sources = append(recipe.Sources, attest.Source{Name: "host.m4", SHA256: attest.Digest{1}, URLs: []string{"https://example.org/host.m4"}})
+	n := h.claim("hello", "1.2", nil, func(r *attest.Request) { r.Recipe = recipe })
+	h.publish()
+	page := h.page("/releases/" + n.ID.String())
+	wantText(t, page, "1 file that is not in the tag: host.m4 from https://example.org/host.m4")
+	wantNoText(t, page, `href="https://example.org/host.m4`)
+}
+
+// complain stores the complaint of the i-th rebuilder about a vote that nobody
+// has ever counted; whether it is justified is not the dashboard's to judge.
+func (h *fixture) complain(release attest.Digest, i int, decision attest.Digest, b built) []*attest.Envelope {
+	h.t.Helper()
+	key := h.world.Rebuilders[i]
+	statement, err := attest.Rebuild{
+		Release: release, Rebuilder: key.Name(), Outcome: attest.Built, Set: b.set, Isolation: attest.IsolationUID, Started: 1700000000, Finished: 1700000100,
+	}.Seal(key)
+	testkit.Check(h.t, err)
+	receipt, err := attest.Receipt{
+		Coordinator: h.world.Coordinator.Name(), Rebuilder: key.Name(), Issued: 1700000200, Counted: []attest.Digest{statement.Digest()},
+	}.Seal(h.world.Coordinator)
+	testkit.Check(h.t, err)
+	c := attest.Complaint{
+		Rebuilder: key.Name(), Release: release, Decision: decision, Statement: statement.Digest(), Receipt: receipt.Digest(), Issued: 1700000300,
+	}
+	complaint, err := c.Seal(key)
+	testkit.Check(h.t, err)
+	bodies := []*attest.Envelope{complaint, receipt, statement}
+	record, err := attest.NewRecord(h.world.Coordinator.Name(), attest.RecordComplaint, bodies...)
+	testkit.Check(h.t, err)
+	sealed, err := record.Seal(h.world.Coordinator)
+	testkit.Check(h.t, err)
+	entry := h.entry(sealed, h.world.Coordinator)
+	for _, e := range bodies {
+		entry.Bodies[e.Digest()], err = e.Encode()
+		testkit.Check(h.t, err)
+	}
+	_, created, err := h.writer.Complain(h.t.Context(), coordinator.Complaint{Complaint: c, Digest: complaint.Digest(), Vote: true}, entry)
+	testkit.Check(h.t, err)
+	if !created {
+		h.t.Fatal("the complaint was there before")
+	}
+	return bodies
+}
+
+func TestPageOfAReleaseShowsWhoComplainsAndTheProof(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	b := build(t, "content", "hello_1.0_amd64.deb")
+	n := h.signed("1.0", b, nil)
+	path := "/releases/" + n.ID.String()
+	before := decode[dashboard.Release](h, "/api/v1"+path)
+	if len(before.Complaints) != 0 {
+		t.Fatalf("complaints before there is one: %+v", before.Complaints)
+	}
+	wantNoText(t, h.page(path), "Complaints")
+	bodies := h.complain(n.ID, 3, before.Decision.Digest, b)
+	wantNoText(t, h.page(path), "Complaints") // the log does not show it yet
+	h.publish()
+
+	r := decode[dashboard.Release](h, "/api/v1"+path)
+	if len(r.Complaints) != 1 {
+		t.Fatalf("complaints %+v", r.Complaints)
+	}
+	c := r.Complaints[0]
+	sentence := "rebuilder-4 of operator-4 complains that this decision leaves out its vote, although a signed receipt of the coordinator confirms that it is counted."
+	if c.Sentence != sentence || c.Rebuilder != "rebuilder-4" || c.Operator != "operator-4" || c.At.IsZero() {
+		t.Errorf("complaint %+v", c)
+	}
+	page := h.page(path)
+	wantText(t, page, sentence)
+	for i, url := range []string{c.Complaint, c.Receipt, c.Statement} {
+		encoded, err := bodies[i].Encode()
+		testkit.Check(t, err)
+		wantText(t, page, `href="`+url+`"`)
+		if got := h.page(url); got != string(encoded) {
+			t.Errorf("%s: got %.80q, want the envelope that was shown", url, got)
+		}
+	}
+	wantText(t, h.page(c.Entry), "hashedrekord")
+}
+
+func TestThePagesOfTriesLinkToOneAnother(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	path := func(n coordinator.NewRelease) string { return "/releases/" + n.ID.String() }
+	link := func(n coordinator.NewRelease) string { return `href="` + path(n) + `"` }
+	first := h.end(h.try("hello", "1.0", "first"), "hello.deb", coordinator.ResultDiffers)
+	wantNoText(t, h.page(path(first)), "<dt>Attempt", "<dt>Try", `id="tries"`)
+
+	second := h.try("hello", "1.0", "second")
+	h.expire(second.ID)
+	third, other := h.attempt(h.requestOf(second.ID), nil, 2), h.open("hello", "2.0")
+	page := h.page(path(first))
+	wantText(t, page, "This is try 1 of 3.", `id="tries"`, "the builds differ", link(second), link(third))
+	wantNoText(t, page, "<dt>Attempt", link(other))
+	wantText(t, h.page(path(third)), ">3 of 3</a>", "2 of 2 at this request", link(first), link(second))
+	if r := decode[dashboard.Release](h, "/api/v1"+path(second)); r.Try != 2 || len(r.AllTries) != 3 || len(r.Attempted) != 1 {
+		t.Errorf("try %d of %+v, other attempts %+v", r.Try, r.AllTries, r.Attempted)
+	}
+}
+
+func TestVerdictsOnOneReleaseOrFileHaveTheMarkOfAnInsecurePolicy(t *testing.T) {
+	t.Parallel()
+	h := fixtureOn(t, storetest.Borrow(t), 0, func(p *policy.Policy) { p.Insecure = true })
+	signed := h.end(h.open("signed", "1.0"), "signed.deb", coordinator.ResultEqual)
+	split := h.end(h.open("split", "1.0"), "split.deb", coordinator.ResultDiffers)
+	h.catalogue()
+	for _, path := range []string{
+		"/releases/" + signed.ID.String(), "/releases/" + split.ID.String() + "/differences", "/api/v1/releases/" + split.ID.String() + "/differences",
+		"/api/v1/artifacts/" + build(t, "same", "signed.deb").artifacts[0].SHA256.String(),
+		"/api/v1/artifacts/" + build(t, "0", "split.deb").artifacts[0].SHA256.String(),
+	} {
+		if page := strings.ReplaceAll(h.page(path), " ", ""); strings.Count(page, ">insecure<") != 1 && !strings.Contains(page, `"insecure":true`) {
+			t.Errorf("%s does not have the mark once", path)
+		}
+	}
+}
+
+func TestVersionsInSentencesAreMarkedAndStayText(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	n := h.end(h.open("hello", "1.0"), "hello_1.0-1<b>_amd64.deb", coordinator.ResultEqual)
+	page := h.page("/releases/" + n.ID.String() + "?file=" + build(t, "same", "hello_1.0-1<b>_amd64.deb").artifacts[0].SHA256.String())
+	if want := `<span class="ver">1.0-1&lt;b&gt;_</span><span class="ver">amd64.deb</span> with this SHA-256`; !strings.Contains(page, want) {
+		t.Errorf("no %s in\n%s", want, page)
+	}
+}
+
+func TestAFailedDownloadIsShownWithFileAndStatus(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	const found = "hello_1.0.orig.tar.gz: HTTP status 404"
+	n := h.open("hello", "1.0")
+	for i := range rebuilders {
+		h.ingest(i, attest.Rebuild{
+			Release: n.ID, Outcome: attest.FetchFailed, Source: attest.SHA256([]byte("source")), Environment: map[string]string{attest.EnvironmentFound: found},
+		}, built{})
+	}
+	h.evaluate()
+	page := h.page("/releases/" + n.ID.String())
+	wantText(t, page, found, ">download failed</span>")
+	wantNoText(t, page, "network", "retry")
+	wantText(t, h.page("/releases"), `<p class="reason">`+found+"</p>")
+}
+
+func TestAnOpenReleaseThatTooFewCanBuildIsMarkedAsStuck(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	n := h.open("hello", "1.0")
+	h.report(n.ID, 0, attest.FetchFailed)
+	wantNoText(t, h.page("/releases/"+n.ID.String()), "is stuck")
+	h.report(n.ID, 1, attest.FetchFailed)
+	wantText(t, h.page("/releases/"+n.ID.String()), "This release is stuck.", `class="verdict notice"`)
+}
+
+func TestThePageOfAFailedBuildSaysSoAndShowsTheEndOfALog(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	n, log := h.open("hello", "1.0"), "first line\n"+strings.Repeat("compiling\n", 30)+hostileText
+	for i := range rebuilders {
+		h.say(n.ID, i, log, nil, built{})
+	}
+	h.evaluate()
+	h.publish()
+	path, name := "/releases/"+n.ID.String(), h.world.Rebuilders[1].Name()
+	wantText(t, h.page(path), "The build failed.")
+
+	file := bus.BuildFile{Release: n.ID, Kind: bus.FileLog, Name: name, File: bus.RepositoryFile{SHA256: attest.SHA256([]byte(log))}}
+	testkit.Check(t, h.writer.WantFiles(t.Context(), coordinator.Explanation{
+		Release: n.ID, Statements: rebuilders, Logs: []coordinator.WantedFile{{BuildFile: file, Builders: []string{name}}},
+	}, 1<<30, 1<<30))
+	_, err := h.writer.WantedFrom(t.Context(), name, []attest.Digest{n.ID})
+	testkit.Check(t, err)
+	h.bring(1, file, log)
+	page := h.page(path)
+	wantText(t, page, "The end of the log of operator-2", "and more")
+	wantNoText(t, page, "first line", "<script>", "\x1b")
+}
+
+func TestPagesSayWhyFilesWithoutAPublicClaimHaveNoLinks(t *testing.T) {
+	t.Parallel()
+	h := newFixture(t)
+	path := "/releases/" + h.end(h.open("hello", "1.0"), "hello.deb", coordinator.ResultDiffers).ID.String()
+	for _, page := range []string{h.page(path), h.page(path + "/differences")} {
+		wantText(t, page, "can be downloaded only if")
+		wantNoText(t, page, "The build failed.")
+	}
 }

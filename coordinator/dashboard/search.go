@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -265,4 +266,172 @@ func (b *Board) findName(r *http.Request, page Search, name string) (any, error)
 	}
 	page.Similar, err = b.reader.NamesLike(r.Context(), name, similarNames)
 	return page, err
+}
+
+// findApproved searches the approvals, which permit signing a file or tag that nobody
+// rebuilt. It tries filters in order, and stops at the first that matches. It returns a
+// redirect for a single approval, a page for several, and nil if no filter matches.
+func (b *Board) findApproved(ctx context.Context, page Search, filters ...coordinator.ApprovedFilter) (answer any, err error) {
+	for _, f := range filters {
+		page.Approvals, err = b.listApproved(ctx, f, pageSize)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(page.Approvals) == 1:
+			return link(approvalURL(page.Approvals[0].ID)), nil
+		case len(page.Approvals) > 1:
+			return page, nil
+		}
+	}
+	return nil, nil
+}
+
+// withDigest returns the filters that match prefix, which is all or the start of a digest,
+// against the ID of an approval and against the approved file.
+func withDigest(prefix string) []coordinator.ApprovedFilter {
+	return []coordinator.ApprovedFilter{{ID: prefix}, {SHA256: prefix}}
+}
+
+// notRebuiltError returns the 404 error for a lookup of a file that is in no release. An
+// approved file gets an error too, with a link to its approval, because programs take any
+// successful response for the result of a rebuild.
+func (b *Board) notRebuiltError(ctx context.Context, sum attest.Digest) error {
+	found, err := b.listApproved(ctx, coordinator.ApprovedFilter{SHA256: sum.String()}, 1)
+	if err != nil {
+		return err
+	}
+	if len(found) == 0 {
+		return errNotFound
+	}
+	return &problem{http.StatusNotFound, "Approved, not rebuilt", fmt.Sprintf("This file is in no release. It was %s: see /api/v1%s.", found[0].Sentence, approvalURL(found[0].ID))}
+}
+
+// Matches are the releases that the start of a digest, NAME=VERSION or a package URL names.
+type Matches struct {
+	Schema string `json:"schema"`
+	Query  string `json:"query"` // in its canonical form
+
+	bus.Found
+}
+
+var matchParameters = parameters{"q": "8 to 64 digits of the id of a release, of the digest of a request or of the SHA-256 of a file; NAME=VERSION; or a package URL"}
+
+// matches serves the JSON search. It returns up to [search.MaxMatches] matches, and leaves
+// the choice to the client.
+func (b *Board) matches(r *http.Request) (any, error) {
+	asked, err := matchParameters.read(r)
+	if err != nil {
+		return nil, err
+	}
+	const schema = "reprosign.matches.v1"
+	if asked["q"] == "" { // as everywhere, an empty parameter is an absent one
+		return Matches{Schema: schema}, nil
+	}
+	q, err := search.Parse(asked["q"])
+	if err != nil {
+		return nil, badRequest("The parameter q is invalid: %v.", err)
+	}
+	found, err := b.match(r.Context(), q)
+	return Matches{Schema: schema, Query: q.String(), Found: found}, err
+}
+
+// match runs the search q.
+func (b *Board) match(ctx context.Context, q search.Query) (bus.Found, error) {
+	return q.Run(ctx, b.reader, b.policies.byDigest)
+}
+
+// shortRelease matches the path of a release with an incomplete ID. Its groups are the text
+// before the ID, the ID, and the text after it.
+var shortRelease = regexp.MustCompile(`^((?:/api/v1)?/releases/)([0-9a-fA-F]{1,63})(/.*)?$`)
+
+// withShortIDs redirects a GET or HEAD request whose path has a prefix of a release ID, of
+// at least [search.MinDigits] digits, to the path with the full ID. It passes all other
+// requests to next.
+func (b *Board) withShortIDs(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		parts := shortRelease.FindStringSubmatch(r.URL.EscapedPath())
+		// Pass on a path without a short ID, an ID with too few digits, and other
+		// methods.
+		if parts == nil || len(parts[2]) < search.MinDigits || r.Method != http.MethodGet && r.Method != http.MethodHead {
+			next.ServeHTTP(w, r)
+			return
+		}
+		r.Pattern = parts[1] + "{short}" // for the metrics
+		to, err := b.expandShortID(r, parts[1], strings.ToLower(parts[2]), parts[3])
+		if err == nil {
+			err = redirect(w, r, to)
+		}
+		if err != nil {
+			b.fail(w, r, err)
+		}
+	})
+}
+
+// expandShortID returns pathStart + ID + pathEnd, where ID is the full ID of the release
+// that begins with idPrefix. If several do, it returns the URL of the search for an HTML
+// page, and an error for any other route.
+func (b *Board) expandShortID(r *http.Request, pathStart, idPrefix, pathEnd string) (link, error) {
+	found, err := b.match(r.Context(), search.Query{Prefix: idPrefix})
+	if err != nil {
+		return "", err
+	}
+	releases := slices.DeleteFunc(found.Matches, func(m bus.Match) bool { return m.By != bus.MatchedRelease })
+	switch {
+	case len(releases) == 0:
+		return "", coordinator.ErrNotFound
+	case len(releases) == 1:
+		query := url.URL{RawQuery: r.URL.RawQuery}
+		return link(pathStart + releases[0].Release.String() + pathEnd + query.String()), nil
+	case kindOf(r.URL.Path) == kindPage:
+		return link("/search?q=" + idPrefix), nil
+	}
+	return "", badRequest("The ids of %d releases begin with %s. /api/v1/search?q=%[2]s lists them.", len(releases), idPrefix)
+}
+
+// FileReleases lists the releases whose logged decision includes a certain file, the last
+// opened first.
+type FileReleases struct {
+	Schema   string        `json:"schema"`
+	Releases []FileRelease `json:"releases"`
+}
+
+// FileRelease is one of [FileReleases].
+type FileRelease struct {
+	Release      attest.Digest `json:"release"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	State        bus.State     `json:"state"`
+	Reason       string        `json:"reason"`
+	Insecure     bool          `json:"insecure"` // the release's policy is marked as insecure
+}
+
+var sha512Parameters = parameters{"suite": "only releases of this suite"}
+
+// releasesWith lists up to maxLimit releases whose logged decision includes the file with a
+// given SHA-512. A file whose digest is still secret gets the same empty list as an unknown
+// file.
+func (b *Board) releasesWith(r *http.Request) (any, error) {
+	q, err := sha512Parameters.read(r)
+	if err != nil {
+		return nil, err
+	}
+	var file attest.Digest512
+	if file.UnmarshalText([]byte(strings.ToLower(r.PathValue("sha512")))) != nil {
+		return nil, badRequest("A SHA-512 has 128 hexadecimal digits.")
+	}
+	views, err := b.reader.ReleasesWith(r.Context(), file, q["suite"], maxLimit)
+	if err != nil {
+		return nil, err
+	}
+	out := FileReleases{Schema: "reprosign.file-releases.v1", Releases: []FileRelease{}}
+	for _, v := range views {
+		insecure, err := b.marks.insecure(r.Context(), v.Policy)
+		if err != nil {
+			return nil, err
+		}
+		out.Releases = append(out.Releases, FileRelease{v.Release, v.Suite, v.Source, v.Version, v.Architecture, v.State, v.Reason, insecure})
+	}
+	return out, nil
 }

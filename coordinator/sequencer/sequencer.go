@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/reprosign/reprosign/attest"
@@ -22,6 +23,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/metric"
 	"github.com/reprosign/reprosign/internal/service/observe"
 )
 
@@ -522,4 +524,179 @@ func (s *Sequencer) checkExtendsSigned(ctx context.Context, tree coordinator.Tre
 		return fmt.Errorf("%w: size %d does not extend size %d: %w", coordinator.ErrForked, tree.Size, old.Size, err)
 	}
 	return nil
+}
+
+// grow implements [coordinator.Grow]. It appends leaves to the tree old, and returns the
+// new tree and the tiles that have changed. It fails with [coordinator.ErrForked] if the
+// stored tiles do not hash to old's root.
+func grow(old coordinator.Tree, leaves []tlog.Hash, read func([]tlog.Tile) ([][]byte, error)) (coordinator.Tree, []coordinator.Tile, error) {
+	hashes := newTileHashes(read)
+	root, err := tlog.TreeHash(old.Size, hashes)
+	if err != nil {
+		return coordinator.Tree{}, nil, err
+	}
+	if root != old.Root {
+		return coordinator.Tree{}, nil, fmt.Errorf("%w: the stored tiles of size %d do not have the stored root", coordinator.ErrForked, old.Size)
+	}
+	for i, leaf := range leaves {
+		n := old.Size + int64(i)
+		newHashes, err := tlog.StoredHashesForRecordHash(n, leaf, hashes)
+		if err != nil {
+			return coordinator.Tree{}, nil, err
+		}
+		first := tlog.StoredHashIndex(0, n)
+		for k, h := range newHashes {
+			hashes.fresh[first+int64(k)] = h
+		}
+	}
+	tree := coordinator.Tree{Size: old.Size + int64(len(leaves))}
+	if tree.Root, err = tlog.TreeHash(tree.Size, hashes); err != nil {
+		return coordinator.Tree{}, nil, err
+	}
+	var tiles []coordinator.Tile
+	for _, t := range tlog.NewTiles(translog.TileHeight, old.Size, tree.Size) {
+		data, err := tlog.ReadTileData(t, hashes)
+		if err != nil {
+			return coordinator.Tree{}, nil, err
+		}
+		tiles = append(tiles, coordinator.Tile{Level: t.L, N: t.N, Data: data})
+	}
+	return tree, tiles, nil
+}
+
+// tileHashes is a [tlog.HashReader] over the stored tiles of the log's Merkle tree, and
+// over fresh, the hashes that are not stored yet, by their [tlog.StoredHashIndex]. It keeps
+// the tiles that it has read.
+type tileHashes struct {
+	fresh map[int64]tlog.Hash
+	tiles map[tileKey][]byte
+	read  func([]tlog.Tile) ([][]byte, error)
+}
+
+type tileKey struct {
+	level int
+	n     int64
+}
+
+func newTileHashes(read func([]tlog.Tile) ([][]byte, error)) *tileHashes {
+	return &tileHashes{fresh: map[int64]tlog.Hash{}, tiles: map[tileKey][]byte{}, read: read}
+}
+
+// ReadHashes implements tlog.HashReader.
+func (r *tileHashes) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
+	if err := r.fetch(indexes); err != nil {
+		return nil, err
+	}
+	out := make([]tlog.Hash, len(indexes))
+	for i, index := range indexes {
+		if h, ok := r.fresh[index]; ok {
+			out[i] = h
+			continue
+		}
+		t := tlog.TileForIndex(translog.TileHeight, index)
+		data := r.tiles[tileKey{t.L, t.N}]
+		t.W = len(data) / tlog.HashSize // TileForIndex gives the least width that holds the hash
+		var err error
+		if out[i], err = tlog.HashFromTile(t, data, index); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// fetch reads the tiles that are missing for indexes.
+func (r *tileHashes) fetch(indexes []int64) error {
+	missing := map[tileKey]tlog.Tile{}
+	for _, index := range indexes {
+		if _, ok := r.fresh[index]; ok {
+			continue
+		}
+		t := tlog.TileForIndex(translog.TileHeight, index)
+		k := tileKey{t.L, t.N}
+		// A tile is missing if the cached data is narrower than t. Request each tile once,
+		// in the greatest width that is needed.
+		if len(r.tiles[k]) < t.W*tlog.HashSize && missing[k].W < t.W {
+			missing[k] = t
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	want := make([]tlog.Tile, 0, len(missing))
+	for _, t := range missing {
+		want = append(want, t)
+	}
+	data, err := r.read(want)
+	if err != nil {
+		return err
+	}
+	for i, t := range want {
+		r.tiles[tileKey{t.L, t.N}] = data[i]
+	}
+	return nil
+}
+
+// metrics holds the sequencer's Prometheus metrics.
+type metrics struct {
+	*metric.Set
+
+	size, last, forked     prometheus.Gauge
+	exchanges              *prometheus.CounterVec
+	up, cosigned, disputes *prometheus.GaugeVec
+}
+
+func newMetrics() *metrics {
+	set := &metric.Set{Subsystem: "log"}
+	return &metrics{
+		Set:       set,
+		size:      set.Gauge("published_size", "Entries under the newest checkpoint that this process published."),
+		last:      set.Gauge("published_seconds", "When this process published it, Unix time. Alarm when old while entries wait."),
+		forked:    set.Gauge("forked", "1 while the database does not continue what was signed: nothing is signed. Alarm on 1."),
+		exchanges: set.CounterVec("witness_exchanges_total", "Exchanges with witnesses, by how they ended: ok or failed.", "witness", "result"),
+		up:        set.GaugeVec("witness_up", "1 if the last exchange with a witness succeeded. Alarm when too few are left for the quorum.", "witness"),
+		cosigned:  set.GaugeVec("witness_cosigned_seconds", "When a witness cosigned last, Unix time.", "witness"),
+		disputes:  set.GaugeVec("witness_disputes", "1 if a witness says that it cosigned another history. Alarm on 1.", "witness"),
+	}
+}
+
+// Collectors returns the sequencer's metrics.
+func (s *Sequencer) Collectors() []prometheus.Collector { return s.metrics.Collectors() }
+
+// recordDrain records whether err, the result of a round of sequencing, reports a fork.
+func (m *metrics) recordDrain(err error) {
+	m.forked.Set(gaugeValue(errors.Is(err, coordinator.ErrForked)))
+}
+
+func (m *metrics) recordPublished(tree coordinator.Tree) {
+	m.size.Set(float64(tree.Size))
+	m.last.Set(float64(time.Now().Unix()))
+}
+
+// recordExchange records the result of an exchange with w. It ignores an exchange that
+// failed because ctx was canceled.
+func (m *metrics) recordExchange(ctx context.Context, w *witness, err error) {
+	name := w.key.Name()
+	if err != nil && errors.Is(context.Cause(ctx), context.Canceled) {
+		return
+	}
+	result := "ok"
+	if err != nil {
+		result = "failed"
+	}
+	var c *contradiction
+	m.exchanges.WithLabelValues(name, result).Inc()
+	m.up.WithLabelValues(name).Set(gaugeValue(err == nil))
+	m.disputes.WithLabelValues(name).Set(gaugeValue(errors.As(err, &c)))
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.cosignedAt.IsZero() {
+		m.cosigned.WithLabelValues(name).Set(float64(w.cosignedAt))
+	}
+}
+
+func gaugeValue(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
 }

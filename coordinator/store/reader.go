@@ -9,7 +9,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 // Reader provides read-only access to public data. It uses the dashboard's database role,
@@ -197,4 +199,147 @@ func (r *Reader) queryBytes(ctx context.Context, what, sql string, args ...any) 
 	var b []byte
 	err := r.pool.QueryRow(ctx, sql, args...).Scan(&b)
 	return b, wrap(what, err)
+}
+
+// isWithdrawn is the SQL condition that the release of the artifact a is withdrawn, or has
+// a file that a withdrawal covers; compare [showWithdrawn].
+const isWithdrawn = `(EXISTS (SELECT FROM withdrawn_files w WHERE w.release = a.release)
+	OR (SELECT r.state = 'withdrawn' FROM releases r WHERE r.id = a.release))`
+
+// bestFirst is an ORDER BY list for artifacts (alias a) with the same bytes. Artifacts of
+// withdrawn releases come last, and those of expired releases before them. Within each
+// group, the earliest in the log comes first.
+const bestFirst = isWithdrawn + `, (SELECT l.state = 'expired' FROM listing l WHERE l.id = a.release), log_index`
+
+// showWithdrawn updates views with the effects of withdrawals, and of lifts, with which the
+// admins cancel a withdrawal. A withdrawal that covers files also affects other releases
+// with the same files; a publisher's withdrawal affects only that publisher's releases.
+//
+// It sets WithdrawnFile. The state or the reason of a view changes in three cases:
+//
+//   - The release is logged or signed, and has a covered file. It is shown as withdrawn
+//     until the withdrawal is lifted, although its stored state does not change.
+//   - Its stored state is withdrawn, and the withdrawal was lifted. It stays withdrawn, but
+//     its reason mentions the lift.
+//   - Its stored state is withdrawn, and after a lift one of its files is covered again.
+//     Its reason then describes the withdrawal that is in force.
+func showWithdrawn(ctx context.Context, q querier, views ...*coordinator.View) error {
+	ids := make([]attest.Digest, len(views))
+	for i, v := range views {
+		ids[i] = v.Release
+	}
+	rows, err := q.Query(ctx, `
+		SELECT DISTINCT ON (release) release, name, role, author, source, version, reason
+		  FROM withdrawn_files WHERE release = ANY($1) ORDER BY release, stored_at DESC, position`, column(ids))
+	found, err := collect(rows, err, scanCovered)
+	if err != nil {
+		return err
+	}
+	inForce := make(map[attest.Digest]covered, len(found))
+	for _, c := range found {
+		inForce[c.release] = c
+	}
+	rows, err = q.Query(ctx, `
+		SELECT DISTINCT ON (release) release, reason
+		  FROM lifted_withdrawals WHERE release = ANY($1) ORDER BY release, stored_at DESC`, column(ids))
+	if err != nil {
+		return err
+	}
+	lifted := map[attest.Digest]string{}
+	var release attest.Digest
+	var why string
+	if _, err := pgx.ForEachRow(rows, []any{digest{&release}, &why}, func() error {
+		lifted[release] = why
+		return nil
+	}); err != nil {
+		return err
+	}
+	for _, v := range views {
+		c, isCovered := inForce[v.Release]
+		if isCovered {
+			v.WithdrawnFile = c.String()
+		}
+		why, isLifted := lifted[v.Release]
+		switch {
+		case isCovered && (v.State == bus.StateLogged || v.State == bus.StateSigned),
+			isCovered && isLifted && v.State == bus.StateWithdrawn: // lifted, and then withdrawn again
+			v.State = bus.StateWithdrawn
+			v.Final = true
+			v.Withdrawn = c.String()
+			v.Reason = c.String()
+		case isLifted && v.State == bus.StateWithdrawn:
+			suffix := "; the admins lifted this, its files may be signed in new releases: " + why
+			v.Withdrawn, v.Reason = v.Withdrawn+suffix, v.Reason+suffix
+		}
+		if v.State == bus.StateWithdrawn { // the reason is free text
+			v.Code = policy.ReasonCode{Kind: policy.ReasonOther}
+		}
+	}
+	return nil
+}
+
+// FileWithdrawals returns up to limit withdrawals that name a file and are not lifted,
+// newest first. If file is not zero, it returns just the withdrawals of the file with that
+// digest.
+func (r *Reader) FileWithdrawals(ctx context.Context, file attest.Digest, limit int) ([]coordinator.FileWithdrawal, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT sha256, author, reason, log_index FROM file_withdrawals WHERE $1 OR sha256 = $2 ORDER BY log_index DESC LIMIT $3`, file.IsZero(), file[:], limit)
+	found, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.FileWithdrawal, error) {
+		var w coordinator.FileWithdrawal
+		err := row.Scan(digest{&w.SHA256}, &w.By, &w.Reason, &w.LogIndex)
+		return w, err
+	})
+	return found, wrap("listing withdrawn files", err)
+}
+
+// decidingRelease returns the release that currently determines the status of file, which
+// several releases may have built. first is the earliest of them in the log, with withdrawn
+// and expired releases sorted last ([bestFirst]).
+//
+// A publisher submits a source again to replace its votes or signatures, so the newest
+// signed release counts. It must have the same suite, source, version and publisher as
+// first. Another suite has other keys, a later version may merely share the file, and
+// another publisher must not take over the file's page by building the same bytes.
+//
+// If that release needed a stolen key and another release of its suite has confirmed the
+// file, decidingRelease returns the confirming release.
+func (r *Reader) decidingRelease(ctx context.Context, first, file attest.Digest) (attest.Digest, error) {
+	// Prefer signed releases, then logged but unsigned ones, then expired ones, and
+	// withdrawn ones last.
+	newest, err := r.queryDigest(ctx, "looking for the newest release with a file", `
+		SELECT release FROM artifacts a
+		 WHERE sha256 = $2
+		   AND (SELECT (r.suite, r.source, r.version, r.publisher) FROM releases r WHERE r.id = a.release)
+		     = (SELECT (r.suite, r.source, r.version, r.publisher) FROM releases r WHERE r.id = $1)
+		 ORDER BY `+isWithdrawn+`,
+		          (SELECT l.state = 'expired' FROM listing l WHERE l.id = a.release),
+		          (SELECT l.state = 'logged' FROM listing l WHERE l.id = a.release),
+		          log_index DESC
+		 LIMIT 1`, first[:], file[:])
+	if err != nil {
+		return first, err
+	}
+	return r.confirmingRelease(ctx, newest, file)
+}
+
+// Statements returns the opening of a release (the coordinator's signed statement that
+// starts it), and the rebuilders' signed statements about it, ordered by digest. While the
+// release's digests are secret (under embargo), the database view hides the statements, so
+// none are returned.
+func (r *Reader) Statements(ctx context.Context, release attest.Digest) (opening *attest.Envelope, statements []*attest.Envelope, err error) {
+	doing := "reading the statements about release " + release.Short()
+	encoded, err := r.queryBytes(ctx, doing, `SELECT envelope FROM openings WHERE id = $1`, release[:])
+	if err != nil {
+		return nil, nil, err
+	}
+	if opening, err = attest.ParseEnvelope(encoded); err != nil {
+		return nil, nil, wrap(doing, err)
+	}
+	rows, err := r.pool.Query(ctx, `SELECT payload, keyid, signature FROM statements WHERE release = $1 ORDER BY digest`, release[:])
+	statements, err = collect(rows, err, func(row pgx.CollectableRow) (*attest.Envelope, error) {
+		e := newStatement()
+		err := row.Scan(&e.Payload, &e.Signatures[0].KeyID, &e.Signatures[0].Sig)
+		return e, err
+	})
+	return opening, statements, wrap(doing, err)
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/release/backlog"
 	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 )
 
@@ -233,4 +235,125 @@ func (r *Reader) Sets(ctx context.Context, release attest.Digest) (map[attest.Di
 // given fingerprint.
 func (r *Reader) Certificate(ctx context.Context, fingerprint string) ([]byte, error) {
 	return r.queryBytes(ctx, "reading certificate "+fingerprint, `SELECT certificate FROM certificates WHERE fingerprint = $1`, fingerprint)
+}
+
+// VotesOf returns, for each of releases, the public status of the vote of each rebuilder
+// that was invited to build it. If any rebuilders are given, it includes only their votes.
+func (r *Reader) VotesOf(ctx context.Context, releases []attest.Digest, rebuilders ...string) (map[attest.Digest][]coordinator.VoteView, error) {
+	var c conditions
+	c.add("release = ANY($%d)", column(releases))
+	if len(rebuilders) > 0 {
+		c.add("rebuilder = ANY($%d)", rebuilders)
+	}
+	rows, err := r.pool.Query(ctx, `
+		SELECT release, rebuilder, operator, class, statement, set_digest, at, cause FROM votes`+c.where()+` ORDER BY release, rebuilder`, c.args...)
+	if err != nil {
+		return nil, wrap("reading votes", err)
+	}
+	votes := make(map[attest.Digest][]coordinator.VoteView, len(releases))
+	var release attest.Digest
+	var v coordinator.VoteView
+	_, err = pgx.ForEachRow(rows, []any{digest{&release}, &v.Rebuilder, &v.Operator, &v.View, digest{&v.Statement}, digest{&v.Set}, timestamp{&v.At}, &v.Cause}, func() error {
+		votes[release] = append(votes[release], v)
+		return nil
+	})
+	return votes, wrap("reading votes", err)
+}
+
+// EndedLast returns up to limit releases of suite that were most recently signed or ended,
+// without their votes and artifacts. It covers only about the last 30 days, because older
+// changes of state are deleted.
+func (r *Reader) EndedLast(ctx context.Context, suite string, limit int) ([]*coordinator.View, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT release FROM release_updates
+		 WHERE NOT progress AND suite = $1 AND state IN ('signed', 'conflict', 'expired', 'withdrawn') ORDER BY sequence DESC LIMIT $2`, suite, limit)
+	ids, err := collect(rows, err, scanDigest)
+	if err != nil || len(ids) == 0 {
+		return nil, wrap("looking for the releases that ended last", err)
+	}
+	return r.ReleasesOf(ctx, ids)
+}
+
+// Queued returns up to limit requests that match f and wait for their first release. They
+// are ordered by architecture, and then by their position in its queue; requests without a
+// position come first. If f.Digest is set, that request is returned even if it has ended
+// without a release. If f.Ended is set, Queued returns requests that ended without a
+// release instead.
+func (r *Reader) Queued(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
+	if f.Ended {
+		return r.endedRequests(ctx, f, limit)
+	}
+	// The column wanted is true while a request waits to be opened. f.After ($6) is the
+	// cursor for paging. If it is zero or no longer queued, the result starts at the
+	// beginning.
+	//
+	// Computing the positions sorts the whole queue, so the query does it once, and only if
+	// a request matches. The full join prevents a nested loop over two long lists; the
+	// condition on suite then drops the positions of requests that do not match. The query
+	// is planned for each call.
+	rows, err := r.pool.Query(ctx, `
+		WITH found AS MATERIALIZED (
+		     SELECT * FROM unopened
+		      WHERE (request = $1::bytea OR $1::bytea IS NULL AND wanted) AND ($2 = '' OR starts_with(encode(request, 'hex'), $2))
+		        AND $3 IN ('', suite) AND $4 IN ('', source) AND $5 IN ('', version)),
+		     places AS MATERIALIZED (SELECT * FROM queue WHERE EXISTS (SELECT FROM found))
+		SELECT request, suite, source, version, architecture, publisher, build, stored_at, wanted, withdrawn, paused, reason,
+		       COALESCE(position, 0), COALESCE(length, 0)
+		  FROM found FULL JOIN places USING (request, architecture)
+		 WHERE COALESCE(suite, '') <> ''
+		   AND COALESCE((architecture, COALESCE(position, 0)) > (SELECT architecture, position FROM places WHERE request = $6::bytea), true)
+		 ORDER BY architecture, COALESCE(position, 0), request LIMIT $7`,
+		pgx.QueryExecModeCacheDescribe, nullable(f.Digest), f.Prefix, f.Suite, f.Source, f.Version, nullable(f.After), limit)
+	found, err := collect(rows, err, scanUnopened)
+	return found, wrap("reading the queue", err)
+}
+
+// endedRequests returns up to limit requests that match f and have ended without a release,
+// newest first.
+func (r *Reader) endedRequests(ctx context.Context, f backlog.Filter, limit int) ([]backlog.Request, error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT request, suite, source, version, architecture, publisher, build, stored_at, wanted, withdrawn, paused, reason, 0, 0
+		  FROM unopened
+		 WHERE NOT wanted AND ($1::bytea IS NULL OR request = $1::bytea) AND starts_with(encode(request, 'hex'), $2)
+		   AND $3 IN ('', suite) AND $4 IN ('', source) AND $5 IN ('', version)
+		   AND COALESCE((stored_at, request) < (SELECT stored_at, request FROM unopened WHERE request = $6::bytea), true)
+		 ORDER BY stored_at DESC, request DESC LIMIT $7`,
+		pgx.QueryExecModeCacheDescribe, nullable(f.Digest), f.Prefix, f.Suite, f.Source, f.Version, nullable(f.After), limit)
+	found, err := collect(rows, err, scanUnopened)
+	return found, wrap("reading the requests that were never opened", err)
+}
+
+func scanUnopened(row pgx.CollectableRow) (q backlog.Request, err error) {
+	err = row.Scan(digest{&q.Digest}, &q.Suite, &q.Source, &q.Version, &q.Architecture, &q.Publisher, &q.Part, timestamp{&q.Stored},
+		&q.Waits, &q.Withdrawn, &q.Paused, &q.Ended, &q.Position, &q.Length)
+	return q, err
+}
+
+// Queues returns a summary of each architecture's queue that is not empty. It ignores
+// paused requests.
+func (r *Reader) Queues(ctx context.Context) ([]backlog.Summary, error) {
+	rows, err := r.pool.Query(ctx, `SELECT architecture, count(*), min(stored_at) FROM unopened WHERE wanted AND NOT paused GROUP BY 1 ORDER BY 1`)
+	queues, err := collect(rows, err, func(row pgx.CollectableRow) (s backlog.Summary, err error) {
+		err = row.Scan(&s.Architecture, &s.Length, timestamp{&s.Oldest})
+		return s, err
+	})
+	return queues, wrap("measuring the queue", err)
+}
+
+// LateDissent returns up to limit logged or signed releases with dissent that is at most
+// maxAge old, most recent first, and the total number of such releases. Dissent is a vote
+// for other files than the decided ones. It is included whether it arrived after the
+// decision, or the policy tolerated it.
+func (r *Reader) LateDissent(ctx context.Context, maxAge time.Duration, limit int) (newest []coordinator.LateDissent, count int, err error) {
+	rows, err := r.pool.Query(ctx, `
+		SELECT release, source, version, architecture, array_agg(rebuilder ORDER BY rebuilder), count(*) OVER ()
+		  FROM late_dissent WHERE at > $1
+		 GROUP BY release, source, version, architecture
+		 ORDER BY max(at) DESC, release LIMIT $2`, time.Now().Add(-maxAge), limit)
+	newest, err = collect(rows, err, func(row pgx.CollectableRow) (coordinator.LateDissent, error) {
+		var d coordinator.LateDissent
+		err := row.Scan(digest{&d.Release}, &d.Source, &d.Version, &d.Architecture, &d.Rebuilders, &count)
+		return d, err
+	})
+	return newest, count, wrap("reading dissent", err)
 }

@@ -1,7 +1,9 @@
 package store
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -290,4 +292,378 @@ func (w *Writer) NextDue(ctx context.Context, topic coordinator.Topic) (time.Tim
 		return time.Time{}, wrap("reading when the next work is due", err)
 	}
 	return *at, nil
+}
+
+// signedVote is a rebuilder's statement in its original envelope, as the signer needs it.
+type signedVote struct {
+	digest   attest.Digest
+	envelope *attest.Envelope
+}
+
+// sortedEnvelopes sorts votes by digest, and returns their envelopes. The sort is not done
+// in SQL, where ORDER BY would make PostgreSQL scan its whole index of digests instead of
+// sorting a few rows.
+func sortedEnvelopes(votes []signedVote) []*attest.Envelope {
+	slices.SortFunc(votes, func(a, b signedVote) int { return bytes.Compare(a.digest[:], b.digest[:]) })
+	out := make([]*attest.Envelope, len(votes))
+	for i, v := range votes {
+		out[i] = v.envelope
+	}
+	return out
+}
+
+// loadCases returns the data that the evaluation of each release in ids needs, in the order
+// of ids. The caller must have locked the releases in an earlier statement of tx.
+//
+// Statements were verified on arrival, so only their payloads are read. Case.Policy stays
+// nil: the coordinator fills it in from its verified policies. Artifact lists are loaded
+// only for a release whose claim (the digests of the publisher's own build) lists
+// individual files, because its verdict depends on them.
+func loadCases(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinator.Case, error) {
+	byID := make(map[attest.Digest]*coordinator.Case, len(ids))
+	b := &pgx.Batch{}
+	b.Queue(`
+		SELECT o.id, o.request, o.suite, o.envelope, q.envelope, c.salt, c.set_digest, c.files
+		  FROM openings o
+		  JOIN requests q ON q.digest = o.request
+		  LEFT JOIN claims c ON c.request = o.request
+		 WHERE o.id = ANY($1)`, column(ids)).Query(func(rows pgx.Rows) error {
+		for rows.Next() {
+			k, err := scanCase(rows)
+			if err != nil {
+				return err
+			}
+			byID[k.Release] = k
+		}
+		return rows.Err()
+	})
+	b.Queue(`
+		SELECT digest, disposition, payload FROM statements WHERE release = ANY($1)`, column(ids)).Query(func(rows pgx.Rows) error {
+		for rows.Next() {
+			var v policy.Vote
+			var disposition coordinator.Disposition
+			var payload []byte
+			if err := rows.Scan(digest{&v.Statement}, &disposition, &payload); err != nil {
+				return err
+			}
+			var err error
+			if v.Rebuild, err = attest.ParseRebuild(payload); err != nil {
+				return fmt.Errorf("statement %s: %w", v.Statement, err)
+			}
+			k := byID[v.Release]
+			if disposition == coordinator.Late {
+				k.Late = append(k.Late, v)
+			} else {
+				k.Votes = append(k.Votes, v)
+			}
+		}
+		return rows.Err()
+	})
+	// An equivocation is two different votes of one operator. It counts as an objection
+	// only if its second vote arrived before voting closed, because the signer evaluates
+	// only those votes. A later equivocation remains proof of misbehavior, but does not
+	// affect the verdict.
+	b.Queue(`
+		SELECT x.release, x.rebuilder FROM equivocations x JOIN statements s ON s.digest = x.second
+		 WHERE x.release = ANY($1) AND s.disposition <> 'late' ORDER BY x.operator`, column(ids)).Query(func(rows pgx.Rows) error {
+		for rows.Next() {
+			var release attest.Digest
+			o := policy.Objection{Kind: policy.ObjectionEquivocation}
+			if err := rows.Scan(digest{&release}, &o.Rebuilder); err != nil {
+				return err
+			}
+			byID[release].Objections = append(byID[release].Objections, o)
+		}
+		return rows.Err()
+	})
+	if err := send(ctx, tx, b); err != nil {
+		return nil, err
+	}
+	// The copies in out and withClaimedFiles share their maps, so loadLists fills in the
+	// returned cases too.
+	out := make([]coordinator.Case, len(ids))
+	var withClaimedFiles []coordinator.Case
+	for i, id := range ids {
+		k := byID[id]
+		if k == nil {
+			return nil, errMissing("opening", id)
+		}
+		out[i] = *k
+		if k.Claim != nil && k.Claim.Files != nil {
+			withClaimedFiles = append(withClaimedFiles, *k)
+		}
+	}
+	return out, loadLists(ctx, tx, withClaimedFiles)
+}
+
+// loadLists adds to each case's Sets the missing artifact lists of its votes, including
+// late votes.
+func loadLists(ctx context.Context, tx pgx.Tx, cases []coordinator.Case) error {
+	lists := map[attest.Digest]attest.Artifacts{}
+	var sets [][]byte
+	for _, k := range cases {
+		for _, v := range slices.Concat(k.Votes, k.Late) {
+			_, loaded := k.Sets[v.Set]
+			if _, known := lists[v.Set]; !loaded && !known && !v.Set.IsZero() {
+				// The nil entry keeps the digest from being added to sets twice.
+				lists[v.Set], sets = nil, append(sets, v.Set[:])
+			}
+		}
+	}
+	if len(sets) == 0 {
+		return nil
+	}
+	b := &pgx.Batch{}
+	queueLists(b, sets, lists)
+	if err := send(ctx, tx, b); err != nil {
+		return err
+	}
+	for _, k := range cases {
+		for _, v := range slices.Concat(k.Votes, k.Late) {
+			if list := lists[v.Set]; list != nil {
+				k.Sets[v.Set] = list
+			}
+		}
+	}
+	return nil
+}
+
+// queueLists adds a query to b that reads the artifact lists with the digests in sets into
+// the map into.
+func queueLists(b *pgx.Batch, sets [][]byte, into map[attest.Digest]attest.Artifacts) {
+	b.Queue(`SELECT digest, list FROM artifact_sets WHERE digest = ANY($1)`, sets).Query(func(rows pgx.Rows) error {
+		var set attest.Digest
+		var encoded []byte
+		_, err := pgx.ForEachRow(rows, []any{digest{&set}, &encoded}, func() error {
+			list, err := attest.ParseArtifacts(encoded)
+			into[set] = list
+			return err
+		})
+		return err
+	})
+}
+
+func scanCase(row pgx.Row) (*coordinator.Case, error) {
+	k := &coordinator.Case{Sets: map[attest.Digest]attest.Artifacts{}}
+	// Both fields share one map, so that loadLists fills both.
+	k.Lists = k.Sets
+	var claim storedClaim
+	err := row.Scan(digest{&k.Release}, digest{&k.RequestDigest}, &k.Suite,
+		asPayload(&k.Opening, attest.ParseOpening), asPayload(&k.Request, attest.ParseRequest),
+		digest{&claim.salt}, digest{&claim.set}, &claim.files)
+	if err == nil {
+		k.Claim, err = claim.parse()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("release %s: %w", k.Release, err)
+	}
+	return k, nil
+}
+
+// loadUndecided returns the releases ids with the original envelopes that the signer needs,
+// sorted by id. The releases must be locked, and their vote sets closed.
+func loadUndecided(ctx context.Context, tx pgx.Tx, ids []attest.Digest) ([]coordinator.Undecided, error) {
+	rows, err := tx.Query(ctx, `
+		SELECT o.id, o.request, o.suite, o.envelope, q.envelope, c.salt, c.set_digest, c.files, r.fence, l.list
+		  FROM openings o
+		  JOIN releases r ON r.id = o.id
+		  JOIN requests q ON q.digest = o.request
+		  JOIN artifact_sets l ON l.digest = r.agreed_set
+		  LEFT JOIN claims c ON c.request = o.request
+		 WHERE o.id = ANY($1) ORDER BY o.id`, column(ids))
+	out, err := collect(rows, err, scanUndecided)
+	if err == nil && len(out) != len(ids) {
+		err = fmt.Errorf("%d of %d closed releases found", len(out), len(ids))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return out, loadVotes(ctx, tx, out)
+}
+
+// loadVotes sets the Votes of each release in closed to the envelopes of its statements,
+// except late ones.
+func loadVotes(ctx context.Context, tx pgx.Tx, closed []coordinator.Undecided) error {
+	ids := make([]attest.Digest, len(closed))
+	votes := make(map[attest.Digest][]signedVote, len(closed))
+	for i := range closed {
+		ids[i] = closed[i].Release
+	}
+	rows, err := tx.Query(ctx, `
+		SELECT release, digest, payload, keyid, signature
+		  FROM statements WHERE release = ANY($1) AND disposition <> 'late'`, column(ids))
+	if err != nil {
+		return err
+	}
+	for rows.Next() {
+		var release attest.Digest
+		v := signedVote{envelope: newStatement()}
+		e := v.envelope
+		if err := rows.Scan(digest{&release}, digest{&v.digest}, &e.Payload, &e.Signatures[0].KeyID, &e.Signatures[0].Sig); err != nil {
+			rows.Close()
+			return err
+		}
+		votes[release] = append(votes[release], v)
+	}
+	for i := range closed {
+		closed[i].Votes = sortedEnvelopes(votes[closed[i].Release])
+	}
+	return rows.Err()
+}
+
+func scanUndecided(row pgx.CollectableRow) (coordinator.Undecided, error) {
+	var u coordinator.Undecided
+	var claim storedClaim
+	err := row.Scan(digest{&u.Release}, digest{&u.RequestDigest}, &u.Suite, asEnvelope(&u.Opening), asEnvelope(&u.Request),
+		digest{&claim.salt}, digest{&claim.set}, &claim.files, &u.Fence, asArtifacts(&u.Artifacts))
+	if err == nil {
+		u.Claim, err = claim.parse()
+	}
+	if err == nil {
+		u.Terms, err = attest.ParseOpening(u.Opening.Payload)
+	}
+	if err != nil {
+		return u, fmt.Errorf("release %s: %w", u.Release, err)
+	}
+	return u, nil
+}
+
+// dateByArrival sets the time of each vote in cases to the time when the vote was stored,
+// if that is later. ids are the releases of cases. After a quorum is reached, the
+// coordinator waits for a settle time in which other rebuilders can still disagree. With
+// the arrival times, a slow clock or a delayed vote cannot shorten that wait.
+//
+// Nobody else can verify the arrival times, so they may only be used to delay the closing
+// of the votes. Any check of a decision must use the times that the rebuilders signed, as
+// the signer does.
+func dateByArrival(ctx context.Context, tx pgx.Tx, ids []attest.Digest, cases []coordinator.Case) error {
+	rows, err := tx.Query(ctx, `SELECT digest, received_at FROM statements WHERE release = ANY($1) AND outcome = 'built'`, column(ids))
+	if err != nil {
+		return err
+	}
+	arrived := map[attest.Digest]attest.Time{}
+	var statement attest.Digest
+	var at attest.Time
+	_, err = pgx.ForEachRow(rows, []any{digest{&statement}, timestamp{&at}}, func() error {
+		arrived[statement] = at
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, k := range cases {
+		for i := range k.Votes {
+			v := &k.Votes[i]
+			v.Finished = max(v.Finished, arrived[v.Statement])
+		}
+	}
+	return nil
+}
+
+// loadEarlierVotes sets each case's Earlier to the votes in all other releases of the same
+// suite, source, version and architecture, including votes that came too late to count
+// there.
+//
+// Debian builds the parts "any" and "all" of a source in separate releases. They have no
+// file in common, so a vote on one part is ignored for the other part. A build of the whole
+// source, whose part is empty, overlaps with both.
+func loadEarlierVotes(ctx context.Context, tx pgx.Tx, ids []attest.Digest, cases []coordinator.Case) error {
+	// OFFSET 0 makes the database look up each release by the indexes, however old its statistics are.
+	rows, err := tx.Query(ctx, `
+		SELECT DISTINCT judged.id, vote.rebuilder, vote.operator, vote.set_digest
+		  FROM unnest($1::bytea[]) AS judged (id)
+		 CROSS JOIN LATERAL (SELECT * FROM tries WHERE id = judged.id OFFSET 0) own
+		 CROSS JOIN LATERAL (
+		       SELECT t.id FROM tries t
+		        WHERE (t.source, t.version, t.suite, t.architecture) = (own.source, own.version, own.suite, own.architecture)
+		          AND t.id <> own.id AND (t.part = own.part OR '' IN (t.part, own.part)) OFFSET 0) other
+		 CROSS JOIN LATERAL (
+		       SELECT rebuilder, operator, set_digest FROM statements WHERE release = other.id AND outcome = 'built' OFFSET 0) vote`, column(ids))
+	if err != nil {
+		return err
+	}
+	earlier := map[attest.Digest][]coordinator.EarlierVote{}
+	var release attest.Digest
+	var vote coordinator.EarlierVote
+	_, err = pgx.ForEachRow(rows, []any{digest{&release}, &vote.Rebuilder, &vote.Operator, digest{&vote.Set}}, func() error {
+		earlier[release] = append(earlier[release], vote)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for i := range cases {
+		cases[i].Earlier = earlier[cases[i].Release]
+	}
+	return nil
+}
+
+// Reword updates the explanations of up to limit releases, and returns how many it
+// processed. A release is due for this if it closed or ended without an explanation, or if
+// it received a late statement. Reword never changes a release's state.
+//
+// It passes judge the time at which voting closed, or else at which the release ended. If
+// the result does not match the stored state, something other than votes ended the release,
+// and the stored explanation is kept.
+func (w *Writer) Reword(ctx context.Context, limit int, judge func(coordinator.Case, attest.Time) coordinator.Transition) (n int, err error) {
+	err = w.txAsync(ctx, "updating explanations after late statements", func(tx pgx.Tx) error {
+		type settled struct {
+			id     attest.Digest
+			state  bus.State
+			closed bool
+			at     time.Time
+		}
+		rows, err := tx.Query(ctx, `
+			SELECT id, state, closed_at IS NOT NULL, COALESCE(closed_at, ended_at, now())
+			  FROM releases WHERE reword_at <= `+asOf+`
+			 ORDER BY reword_at LIMIT $1 FOR NO KEY UPDATE SKIP LOCKED`, limit)
+		found, err := collect(rows, err, func(row pgx.CollectableRow) (settled, error) {
+			var s settled
+			err := row.Scan(digest{&s.id}, &s.state, &s.closed, &s.at)
+			return s, err
+		})
+		n = len(found)
+		if err != nil || n == 0 {
+			return err
+		}
+		ids := make([]attest.Digest, n)
+		for i, s := range found {
+			ids[i] = s.id
+		}
+		cases, err := loadCases(ctx, tx, ids)
+		if err != nil {
+			return err
+		}
+		views, explanations := make([]*string, n), make([]*string, n)
+		codes := make([]reasonCodes, n)
+		var diagnosed diagnoses
+		for i, s := range found {
+			t := judge(cases[i], attest.At(s.at))
+			diagnosed.add(s.id, t.Diagnosis)
+			views[i] = viewsLiteral(t.Views)
+			// Take the new explanation only if the result matches what happened: the votes
+			// closed and the release has not expired since, or the judge arrives at the
+			// stored state.
+			if t.Close && s.closed && s.state != bus.StateExpired || !t.Close && t.State == s.state {
+				explanations[i] = &t.Explanation
+				codes[i] = reasonCodes{t.Explanation: t.ExplanationCode}
+			}
+		}
+		if err := diagnosed.write(ctx, tx); err != nil {
+			return err
+		}
+		// The column codes maps texts to their machine-readable codes. With a new
+		// explanation, keep only the code of the reason, and add that of the explanation.
+		_, err = tx.Exec(ctx, `
+			UPDATE releases r
+			   SET reword_at = NULL, views = COALESCE(u.views::text[], r.views), explanation = COALESCE(u.explanation, r.explanation),
+			       codes = CASE WHEN u.explanation IS NULL THEN r.codes ELSE jsonb_build_object(r.reason, r.codes -> r.reason) || u.codes END
+			  FROM unnest($1::bytea[], $2::text[], $3::text[], $4::jsonb[]) AS u (id, views, explanation, codes)
+			 WHERE r.id = u.id`, column(ids), views, explanations, codes)
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	return n, nil
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -309,4 +310,245 @@ func scanStatement(row pgx.Row, d *attest.Digest) (*attest.Envelope, error) {
 // newStatement returns an envelope to scan a statement into.
 func newStatement() *attest.Envelope {
 	return &attest.Envelope{PayloadType: attest.StatementType, Signatures: make([]attest.Signature, 1)}
+}
+
+// maxStatements limits the statements that one rebuilder may store about one release. An
+// honest rebuilder makes one, plus a few failure reports if its machines have faults. The
+// last place is reserved for a vote, so that reports cannot crowd the vote out.
+const maxStatements = 16
+
+// ballot is the in-memory state of a locked release and its statements. A statement is
+// either a vote for a set of artifacts or a failure report. [Writer.Ingest] uses the ballot
+// to give each new statement its disposition, which says whether the statement is stored
+// and whether it counts.
+type ballot struct {
+	release    attest.Digest
+	rebuilders []string // the invited rebuilders
+	operatorOf []string // the operator of each of rebuilders
+	threshold  int
+	deadline   time.Time
+	open       bool       // new votes still count
+	dueAt      *time.Time // time of the next evaluation; nil if there is none
+
+	statements  []statement
+	equivocated []string // operators that have voted for two different sets
+}
+
+// statement is one row of the table statements.
+type statement struct {
+	digest      attest.Digest
+	rebuilder   string
+	operator    string
+	set         attest.Digest // the artifact set; zero in a failure report
+	disposition coordinator.Disposition
+	isFirstVote bool // this is the operator's first counted vote
+}
+
+// add appends s to the ballot. If s contradicts an earlier vote of its operator, add
+// records that the operator has equivocated.
+func (k *ballot) add(s statement) {
+	if _, contradicts := k.contradicted(s); contradicts && !slices.Contains(k.equivocated, s.operator) {
+		k.equivocated = append(k.equivocated, s.operator)
+	}
+	k.statements = append(k.statements, s)
+}
+
+// contradicted returns an earlier statement by the operator of s that names a different
+// artifact set, and reports whether there is one. It prefers the operator's counted vote.
+func (k *ballot) contradicted(s statement) (before statement, ok bool) {
+	if s.set.IsZero() {
+		return before, false
+	}
+	for _, earlier := range k.statements {
+		if earlier.operator == s.operator && !earlier.set.IsZero() && earlier.set != s.set && (!ok || earlier.isFirstVote) {
+			before, ok = earlier, true
+		}
+	}
+	return before, ok
+}
+
+// place sets the disposition of s, which arrived at the time now. If s is to be stored,
+// place also sets its operator and isFirstVote, and adds it to the ballot. alreadyStored
+// reports that s is a duplicate, which keeps its first disposition. If s is the first vote
+// with which its operator contradicts itself (equivocates), contradicted is the digest of
+// the earlier vote, and otherwise zero.
+func (k *ballot) place(s *statement, now time.Time) (alreadyStored bool, contradicted attest.Digest) {
+	fromRebuilder := 0
+	for _, earlier := range k.statements {
+		if earlier.digest == s.digest {
+			s.disposition = earlier.disposition
+			return true, contradicted
+		}
+		if earlier.rebuilder == s.rebuilder {
+			fromRebuilder++
+		}
+	}
+	position := slices.Index(k.rebuilders, s.rebuilder)
+	if position < 0 {
+		s.disposition = coordinator.NotInvited
+		return false, contradicted
+	}
+	s.operator = k.operatorOf[position]
+	isVote := !s.set.IsZero()
+	switch {
+	case isVote && now.After(k.deadline):
+		s.disposition = coordinator.AfterDeadline
+		return false, contradicted
+	// The rebuilder has used all its places, or s is a report and would take the last
+	// place, which is reserved for a vote.
+	case fromRebuilder >= maxStatements, fromRebuilder == maxStatements-1 && !isVote:
+		s.disposition = coordinator.TooMany
+		return false, contradicted
+	}
+	s.disposition = coordinator.Counted
+	// s is stored but does not count if voting has closed, or if it is a failure report
+	// that comes more than ReportTime after the deadline. Reports get this extra time
+	// because the deadline itself ends builds.
+	if !k.open || now.After(k.deadline.Add(coordinator.ReportTime)) {
+		s.disposition = coordinator.Late
+	}
+	// Report only the operator's first contradiction. After voting has closed, a
+	// contradiction is still reported, but s keeps the disposition Late.
+	if earlier, contradicts := k.contradicted(*s); contradicts {
+		if !slices.Contains(k.equivocated, s.operator) {
+			contradicted = earlier.digest
+		}
+		if k.open {
+			s.disposition = coordinator.Contradicts
+		}
+	}
+	hasVoted := slices.ContainsFunc(k.statements, func(earlier statement) bool { return earlier.isFirstVote && earlier.operator == s.operator })
+	s.isFirstVote = isVote && !hasVoted && s.disposition == coordinator.Counted
+	k.add(*s)
+	return false, contradicted
+}
+
+// enoughAnswered reports whether at least threshold operators have made a statement. It is
+// only a hint to evaluate the release without the usual delay; policy.Evaluate alone
+// decides.
+func (k *ballot) enoughAnswered() bool {
+	answered := map[string]bool{}
+	for _, s := range k.statements {
+		answered[s.operator] = true
+	}
+	return len(answered) >= k.threshold
+}
+
+// errMissing returns the error for a row that must exist but does not.
+func errMissing(what string, d attest.Digest) error {
+	return fmt.Errorf("%s %s is missing in the database: restore it from a backup or a mirror", what, d)
+}
+
+// Reject stores the coordinator's signed rejections of rebuilders' statements. An element
+// without an Envelope has no signed rejection, for example because its sender is not a
+// rebuilder, and is stored in the table dead_letters instead. Reject is idempotent.
+func (w *Writer) Reject(ctx context.Context, rejected []coordinator.Rejected) error {
+	return w.tx(ctx, "storing rejections", func(tx pgx.Tx) error {
+		b := &pgx.Batch{}
+		for _, r := range rejected {
+			if r.Envelope == nil {
+				exec(b, `
+					INSERT INTO dead_letters (digest, subject, code, reason, size)
+					VALUES ($1::bytea, $2, $3, $4, $5) ON CONFLICT DO NOTHING`,
+					r.Statement[:], r.Subject, string(r.Code), r.Reason, r.Size)
+				continue
+			}
+			encoded, err := r.Envelope.Encode()
+			if err != nil {
+				return err
+			}
+			exec(b, `
+				INSERT INTO rejections (rebuilder, statement, code, reason, envelope)
+				VALUES ($1, $2::bytea, $3, $4, $5) ON CONFLICT DO NOTHING`,
+				r.Rebuilder, r.Statement[:], string(r.Code), r.Reason, encoded)
+		}
+		return send(ctx, tx, b)
+	})
+}
+
+// Statements returns the dispositions (such as counted or late) of rebuilder's stored
+// statements among digests, and the signed rejections of the rejected ones. A statement
+// that was first rejected and later accepted appears in both results.
+func (w *Writer) Statements(ctx context.Context, rebuilder string, digests []attest.Digest) (map[attest.Digest]coordinator.Disposition, []*attest.Envelope, error) {
+	stored := map[attest.Digest]coordinator.Disposition{}
+	var rejections []*attest.Envelope
+	err := w.txConfirmed(ctx, "reading the status of statements", func(tx pgx.Tx) (bool, error) {
+		clear(stored)
+		rows, err := tx.Query(ctx, `SELECT digest, disposition FROM statements WHERE digest = ANY($1) AND rebuilder = $2`, column(digests), rebuilder)
+		if err != nil {
+			return false, err
+		}
+		var d attest.Digest
+		var disposition coordinator.Disposition
+		if _, err := pgx.ForEachRow(rows, []any{digest{&d}, &disposition}, func() error {
+			stored[d] = disposition
+			return nil
+		}); err != nil {
+			return false, err
+		}
+		rows, err = tx.Query(ctx, `SELECT envelope FROM rejections WHERE rebuilder = $1 AND statement = ANY($2)`, rebuilder, column(digests))
+		rejections, err = collect(rows, err, scanEnvelope)
+		return len(stored)+len(rejections) > 0, err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return stored, rejections, nil
+}
+
+// UnloggedEquivocations returns up to limit proofs of equivocation that have no log entry
+// yet. Such a proof is two different votes of one operator on one release. The votes
+// contain the release's digests, so releases whose digests are still secret (under embargo)
+// are skipped.
+//
+// The query finds the few unlogged proofs first, to avoid evaluating the view embargoes for
+// all releases.
+func (w *Writer) UnloggedEquivocations(ctx context.Context, limit int) ([]coordinator.Equivocation, error) {
+	const doing = "reading unlogged equivocations"
+	rows, err := w.pool.Query(ctx, `
+		WITH unlogged AS MATERIALIZED ( -- few or none; the view over all releases must not be read first
+		    SELECT x.release, x.operator, x.first, x.second, x.recorded_at FROM equivocations x
+		     WHERE NOT EXISTS (SELECT FROM logged_equivocations l WHERE l.release = x.release AND l.operator = x.operator))
+		SELECT u.release, u.operator, u.first, u.second FROM unlogged u
+		 WHERE (SELECT e.over FROM embargoes e WHERE e.release = u.release)
+		 ORDER BY u.recorded_at LIMIT $1`, limit)
+	var statements []attest.Digest
+	out, err := collect(rows, err, func(row pgx.CollectableRow) (coordinator.Equivocation, error) {
+		var x coordinator.Equivocation
+		var first, second attest.Digest
+		err := row.Scan(digest{&x.Release}, &x.Operator, digest{&first}, digest{&second})
+		statements = append(statements, first, second)
+		return x, err
+	})
+	if err != nil || len(out) == 0 {
+		return nil, wrap(doing, err)
+	}
+	envelopes, err := envelopesOf(ctx, w.pool, statements) // statements never change, so no transaction is needed
+	if err != nil {
+		return nil, wrap(doing, err)
+	}
+	for i := range out {
+		out[i].First, out[i].Second = envelopes[2*i], envelopes[2*i+1]
+	}
+	return out, nil
+}
+
+// LogEquivocation stores the log entry of the proof e. It returns [coordinator.ErrExists]
+// if the proof is already logged.
+func (w *Writer) LogEquivocation(ctx context.Context, e coordinator.Equivocation, entry coordinator.Entry) error {
+	err := w.tx(ctx, "logging an equivocation", func(tx pgx.Tx) error {
+		leaf, err := appendEntry(ctx, tx, entry, e.Release)
+		if err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, `INSERT INTO logged_equivocations (release, operator, leaf) VALUES ($1::bytea, $2, $3)`,
+			e.Release[:], e.Operator, leaf); err != nil {
+			return err
+		}
+		return notify(ctx, tx, coordinator.TopicOutbox)
+	})
+	if isUniqueViolation(err, "logged_equivocations_pkey") {
+		return coordinator.ErrExists
+	}
+	return err
 }

@@ -1,20 +1,32 @@
 package webhook
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"net/http"
 	"net/url"
+	"strconv"
 	"sync"
 	"time"
 
+	"github.com/go-json-experiment/json"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/coordinator"
+	"github.com/reprosign/reprosign/internal/base/httpclient"
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/service/metric"
 )
 
 const (
@@ -252,4 +264,231 @@ func (r *receiver) summarize(ctx context.Context, notices []coordinator.Notice, 
 // backOff returns the pause after a failure, given the number of earlier failures.
 func backOff(failures int, longest time.Duration) time.Duration {
 	return retry.Jitter(retry.Backoff(firstPause, longest, failures))
+}
+
+// Limits of a request.
+const (
+	requestTimeout  = 15 * time.Second
+	connectTimeout  = 5 * time.Second
+	idleTimeout     = time.Minute
+	maxHeader       = 16 << 10
+	maxResponseBody = 4 << 10 // bytes that are read and discarded, so that the connection can be reused
+)
+
+// sender posts notices, the JSON messages about events, to one URL. It signs them according
+// to the Standard Webhooks specification.
+type sender struct {
+	http     *http.Client
+	url      string
+	host     string // the only part of the URL that is logged; the rest may contain a secret
+	endpoint string // hash of the URL; identifies the receiver in signatures and in the database
+	key      attest.SigningKey
+	verifier string   // the public key, in the format of the Standard Webhooks libraries
+	public   *url.URL // the dashboard's base URL; nil if there is none
+}
+
+func newSender(r Receiver, public *url.URL) (*sender, error) {
+	u, err := checkURL(r.URL)
+	if err != nil {
+		return nil, err
+	}
+	verifier, ok := r.Key.Public().(ed25519.PublicKey)
+	if !ok {
+		return nil, errors.New("its key is not an Ed25519 key; create one with `openssl genpkey -algorithm ed25519`")
+	}
+	const idBytes = 8
+	id := sha256.Sum256([]byte(r.URL))
+	return &sender{
+		// The client follows no redirects, so only the configured receiver can accept a
+		// notice.
+		http: httpclient.New(httpclient.Options{
+			Proxy: true, DialTimeout: connectTimeout, HandshakeTimeout: connectTimeout, Timeout: requestTimeout, IdleTimeout: idleTimeout,
+			MaxConns: maxInFlight, MaxHeader: maxHeader,
+		}),
+		url: r.URL, host: u.Host, endpoint: hex.EncodeToString(id[:idBytes]), public: public,
+		key: r.Key, verifier: "whpk_" + base64.StdEncoding.EncodeToString(verifier),
+	}, nil
+}
+
+// checkURL parses and validates a receiver's URL. It allows plain http only for a loopback
+// address. Notices are public, but without TLS anybody on the network path could suppress
+// them.
+func checkURL(s string) (*url.URL, error) {
+	u, err := url.Parse(s)
+	if err != nil || u.Host == "" || u.User != nil || u.Fragment != "" {
+		return nil, errors.New("its URL is not of the form https://host/path")
+	}
+	if u.Scheme != "https" && (u.Scheme != "http" || !httpclient.IsLoopback(u)) {
+		return nil, fmt.Errorf("its URL, at %s, must begin with https://; http is for addresses of this machine", u.Host)
+	}
+	return u, nil
+}
+
+// send posts one notice. It returns nil if the receiver responds with a 2xx status.
+func (s *sender) send(ctx context.Context, n coordinator.Notice) error {
+	about, b := s.bodyOf(n)
+	data, err := json.Marshal(b, json.Deterministic(true))
+	if err != nil {
+		return err
+	}
+	// The id is the same in every attempt, so that receivers can detect duplicates.
+	id := fmt.Sprintf("%v-%d", about, n.Sequence)
+	at := strconv.FormatInt(time.Now().Unix(), 10)
+	signatures, err := s.sign(id, at, data)
+	if err != nil {
+		return err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(data))
+	if err != nil {
+		return errors.New("its URL is invalid")
+	}
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("User-Agent", "reprosign")
+	request.Header.Set("Webhook-Id", id)
+	request.Header.Set("Webhook-Timestamp", at)
+	request.Header.Set("Webhook-Signature", signatures)
+	response, err := s.http.Do(request)
+	if err != nil {
+		return httpclient.WithoutURL(err)
+	}
+	defer response.Body.Close()
+	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBody) // only the status matters
+	if response.StatusCode < 200 || response.StatusCode > 299 {
+		return fmt.Errorf("status %d", response.StatusCode)
+	}
+	return nil
+}
+
+// sign returns the value of the header Webhook-Signature. It contains both asymmetric
+// schemes of Standard Webhooks: v1a from specification 1.0.0, and v2a, which is bound to
+// the endpoint and which newer libraries verify.
+func (s *sender) sign(id, at string, data []byte) (string, error) {
+	content := append([]byte(id+"."+at+"."), data...)
+	first, err := s.key.Sign(content)
+	if err != nil {
+		return "", err
+	}
+	digest := sha256.Sum256(append([]byte(s.endpoint+"."), content...))
+	second, err := s.key.Sign(digest[:])
+	if err != nil {
+		return "", err
+	}
+	encode := base64.StdEncoding.EncodeToString
+	return "v1a," + encode(first) + " v2a," + encode(second), nil
+}
+
+// Values of the JSON member "schema", one for each kind of notice. A notice is the message
+// that is posted to a webhook receiver.
+const (
+	releaseSchema  = "reprosign.notice.v1"
+	approvedSchema = "reprosign.approved-notice.v1"
+	dissentSchema  = "reprosign.dissent-notice.v1"
+)
+
+// releaseBody is the JSON body of a notice about a release.
+type releaseBody struct {
+	Schema       string        `json:"schema"`
+	Release      attest.Digest `json:"release"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	State        bus.State     `json:"state"`
+	Reason       string        `json:"reason,omitzero"`
+	Diagnosis    bus.Diagnosis `json:"diagnosis,omitzero"`
+	At           attest.Time   `json:"at"`
+	Insecure     bool          `json:"insecure,omitzero"`
+	Link         string        `json:"link,omitzero"`
+}
+
+// approvedBody is the JSON body of a notice about a file or tag that people have approved
+// for signing without a rebuild. It has no member "state", so that a receiver that ignores
+// the schema does not mistake it for a signed release.
+type approvedBody struct {
+	Schema   string              `json:"schema"`
+	Approval attest.Digest       `json:"approval"`
+	Suite    string              `json:"suite"`
+	Kind     attest.ApprovedKind `json:"kind"`
+	Name     string              `json:"name"`
+	Source   string              `json:"source,omitzero"`
+	SHA256   attest.Digest       `json:"sha256"`
+	Result   bus.State           `json:"result"`
+	Reason   string              `json:"reason,omitzero"`
+	At       attest.Time         `json:"at"`
+	Insecure bool                `json:"insecure,omitzero"`
+	Link     string              `json:"link,omitzero"`
+}
+
+// dissentBody is the JSON body of a notice about dissent: a vote for other files than the
+// agreed ones that did not stop the release. It has no member "state", so that a receiver
+// that ignores the schema does not mistake it for a change of the release's state.
+type dissentBody struct {
+	Schema       string        `json:"schema"`
+	Release      attest.Digest `json:"release"`
+	Suite        string        `json:"suite"`
+	Source       string        `json:"source"`
+	Version      string        `json:"version"`
+	Architecture string        `json:"architecture"`
+	Rebuilder    string        `json:"rebuilder"`
+	Operator     string        `json:"operator"`
+	At           attest.Time   `json:"at"`
+	Insecure     bool          `json:"insecure,omitzero"`
+	Link         string        `json:"link,omitzero"`
+}
+
+// bodyOf returns the id of the release or the approval, and the body of the notice.
+func (s *sender) bodyOf(n coordinator.Notice) (about attest.Digest, body any) {
+	if a := n.Approved; a != nil {
+		return a.Approval, approvedBody{
+			Schema: approvedSchema, Approval: a.Approval, Suite: n.Suite, Kind: a.Kind, Name: a.Name, Source: n.Source, SHA256: a.SHA256,
+			Result: n.State, Reason: n.Reason, At: n.At, Insecure: n.Insecure, Link: s.link("approvals", a.Approval),
+		}
+	}
+	if d := n.Dissent; d != nil {
+		return n.Release, dissentBody{
+			Schema: dissentSchema, Release: n.Release, Suite: n.Suite, Source: n.Source, Version: n.Version, Architecture: n.Architecture,
+			Rebuilder: d.Rebuilder, Operator: d.Operator, At: n.At, Insecure: n.Insecure, Link: s.link("releases", n.Release),
+		}
+	}
+	return n.Release, releaseBody{
+		Schema: releaseSchema, Release: n.Release, Suite: n.Suite, Source: n.Source, Version: n.Version, Architecture: n.Architecture,
+		State: n.State, Reason: n.Reason, Diagnosis: n.Diagnosis, At: n.At, Insecure: n.Insecure, Link: s.link("releases", n.Release),
+	}
+}
+
+// link returns the URL of the dashboard's page section/id, or "" if no dashboard is
+// configured.
+func (s *sender) link(section string, id attest.Digest) string {
+	if s.public == nil {
+		return ""
+	}
+	return s.public.JoinPath(section, id.String()).String()
+}
+
+// subjectOf returns a log attribute for the release or approval that n is about.
+func subjectOf(n coordinator.Notice) slog.Attr {
+	if n.Approved != nil {
+		return slog.Any("approval", n.Approved.Approval)
+	}
+	return slog.Any("release", n.Release)
+}
+
+// metrics holds the Prometheus metrics of webhooks. delivered and failures are labeled with
+// the receiver's host.
+type metrics struct {
+	*metric.Set
+
+	delivered *prometheus.CounterVec
+	failures  *prometheus.CounterVec
+	lost      prometheus.Counter
+}
+
+func newMetrics() *metrics {
+	set := &metric.Set{Subsystem: "webhook"}
+	return &metrics{
+		Set:       set,
+		delivered: set.CounterVec("delivered_total", "Webhook notifications delivered.", "host"),
+		failures:  set.CounterVec("failures_total", "Failed deliveries of webhook notifications; each is retried. Alarm when it keeps growing.", "host"),
+		lost:      set.Counter("lost_total", "Webhook notifications dropped after three days of retries. Alarm on any."),
+	}
 }

@@ -3,8 +3,10 @@ package backend
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"path"
@@ -14,8 +16,10 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/source/archive/pacman"
+	"github.com/reprosign/reprosign/internal/source/gitsource"
 	"github.com/reprosign/reprosign/internal/source/lockfile"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
@@ -327,4 +331,194 @@ func (s *Site) workMounts(paths ...string) ([]sandbox.Mount, error) {
 // program.
 func (archlinux) Toolchain(context.Context, Job) (map[string]string, error) {
 	return map[string]string{}, nil
+}
+
+// repositoriesDir is the directory among the inputs that holds the Git repositories that a
+// PKGBUILD needs. The recipe names each with a pin: a small source file REPOSITORY.git.refs
+// that has the repository's URL and fixes its content. Each repository is stored under the
+// name of its pin. The leading dot prevents a collision with a source's name.
+const repositoriesDir = ".repositories"
+
+// isPin reports whether s is a pin: a source that names a Git repository for the rebuilder
+// to download. Its file name has that meaning only if the recipe sets "git".
+func isPin(job Job, s attest.Source) bool {
+	return job.Recipe.Parameters["git"] != "" && strings.HasSuffix(s.Name, pacman.GitPin)
+}
+
+// checkPins refuses pins that are too large to read, or that name no directory.
+func checkPins(job Job) error {
+	for _, s := range job.Recipe.Sources {
+		if !isPin(job, s) {
+			continue
+		}
+		if s.Size > gitsource.MaxPin {
+			return refuse("source %q has more than %d bytes", s.Name, gitsource.MaxPin)
+		}
+		if _, err := repositoryName(job, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// repositoryName returns the directory beside the PKGBUILD in which makepkg looks for the repository of a pin.
+func repositoryName(job Job, pin attest.Source) (string, error) {
+	file, err := startdirName(job, pin)
+	if err != nil {
+		return "", err
+	}
+	name := strings.TrimSuffix(file, pacman.GitPin)
+	if name == "" || name == "." || name == ".." {
+		return "", refuse("source %q names no repository", pin.Name)
+	}
+	return name, nil
+}
+
+// fetchRepositories downloads the repositories whose pins are in site.In, and returns them by their names.
+func fetchRepositories(ctx context.Context, job Job, site *Site) (map[string]*gitsource.Mirror, error) {
+	mirrors := map[string]*gitsource.Mirror{}
+	for _, s := range job.Recipe.Sources {
+		if !isPin(job, s) {
+			continue
+		}
+		name, err := repositoryName(job, s)
+		if err != nil {
+			return nil, err
+		}
+		mirrors[name], err = fetchRepository(ctx, s, site)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return mirrors, nil
+}
+
+func fetchRepository(ctx context.Context, s attest.Source, site *Site) (*gitsource.Mirror, error) {
+	data, err := os.ReadFile(filepath.Join(site.In, s.Name))
+	if err != nil {
+		return nil, err
+	}
+	pin, err := gitsource.ParsePin(data)
+	if err != nil {
+		return nil, refuse("source %q: %w", s.Name, err)
+	}
+	if process.Find("git") == "" {
+		return nil, Fault(attest.CauseDependencies, "install git on the rebuilder", errors.New("the program git is not in PATH"))
+	}
+	mirror, err := pin.Fetch(ctx, filepath.Join(site.In, repositoriesDir, s.Name))
+	if err == nil {
+		return mirror, nil
+	}
+	// The server may be unreachable, or may contradict the pin. Neither shows whether the
+	// source builds, so both are reported as a failed download. environment holds the
+	// explanation for the rebuilder's public statement.
+	environment := because(attest.CauseDownload, "let this rebuilder reach the repository; git's message is in its log")
+	environment[attest.EnvironmentFound] = "the Git repository " + pin.URL + " could not be downloaded"
+	if errors.Is(err, gitsource.ErrContradiction) {
+		environment = because(attest.CauseDownload, "find out who changed the repository, and submit the package again")
+		environment[attest.EnvironmentFound] = err.Error()
+	}
+	return nil, &Failure{Outcome: attest.FetchFailed, Err: &explained{fmt.Errorf("source %q: %w", s.Name, err), environment}}
+}
+
+// locksOf returns the lock files, such as Cargo.lock or go.sum, that the recipe of an Arch
+// Linux package names, each as SOURCE/PATH. The build has no network, so the rebuilder
+// downloads the dependencies that they list beforehand.
+func locksOf(job Job) []string {
+	return strings.Fields(job.Recipe.Parameters[lockfile.PKGBUILDParameter])
+}
+
+// checkLocks refuses the recipe if the names of its lock files are invalid, or if the
+// SOURCE part of one is not among sources.
+func checkLocks(job Job, sources []string) error {
+	if err := lockfile.CheckNames(locksOf(job)); err != nil {
+		return refuse("parameter %q: %w", lockfile.PKGBUILDParameter, err)
+	}
+	for _, name := range locksOf(job) {
+		if !slices.Contains(sources, lockfile.SourceOf(name)) {
+			return refuse("no source is named %s", lockfile.SourceOf(name))
+		}
+	}
+	return nil
+}
+
+// fetchLocked downloads the dependencies that the recipe's lock files list into site.In,
+// which must already contain the sources.
+func (a archlinux) fetchLocked(ctx context.Context, job Job, site *Site, repositories map[string]*gitsource.Mirror) (Inputs, error) {
+	if len(locksOf(job)) == 0 {
+		return nil, nil
+	}
+	locked, err := readLocks(ctx, job, site, repositories)
+	if err != nil {
+		return nil, err
+	}
+	inputs, err := a.cfg.fetchLocked(ctx, job, site, &locked.Packages, locked.Go)
+	if err != nil {
+		return nil, err
+	}
+	site.locked = &locked
+	return inputs, locked.Packages.WriteWrappers(filepath.Join(site.In, locksDir), site.path(path.Join(inPath, locksDir)))
+}
+
+// readLocks finds the recipe's lock files in the downloaded sources and repositories, and
+// parses them.
+func readLocks(ctx context.Context, job Job, site *Site, repositories map[string]*gitsource.Mirror) (lockfile.Locked, error) {
+	var sources lockfile.Sources
+	for _, s := range job.Recipe.Sources {
+		if !slices.ContainsFunc(locksOf(job), func(name string) bool { return lockfile.SourceOf(name) == s.Name }) {
+			continue
+		}
+		var err error
+		if isPin(job, s) {
+			err = searchRepository(ctx, &sources, job, s, repositories)
+		} else {
+			err = searchFile(ctx, &sources, site, s)
+		}
+		if err != nil {
+			return lockfile.Locked{}, err
+		}
+	}
+	locked, err := sources.Read(locksOf(job))
+	if err != nil {
+		return lockfile.Locked{}, refuse("%w", err)
+	}
+	return locked, nil
+}
+
+// searchRepository adds a Git repository to the sources that are searched for lock files.
+// pin is the source file that names the repository. A read error is not blamed on the
+// recipe, because git has already verified the repository.
+func searchRepository(ctx context.Context, sources *lockfile.Sources, job Job, pin attest.Source, repositories map[string]*gitsource.Mirror) error {
+	name, err := repositoryName(job, pin)
+	if err != nil {
+		return err
+	}
+	return sources.AddTar(ctx, pin.Name, repositories[name].Archive)
+}
+
+// searchFile adds the file s to the sources that are searched for lock files. Errors other
+// than those of the file system are blamed on the recipe.
+func searchFile(ctx context.Context, sources *lockfile.Sources, site *Site, s attest.Source) error {
+	err := sources.AddFile(ctx, s.Name, filepath.Join(site.In, s.Name))
+	if _, isDiskError := errors.AsType[*fs.PathError](err); isDiskError || err == nil {
+		return err
+	}
+	return refuse("%w", err)
+}
+
+// setLockedEnv sets the variables in spec with which the build's tools find the locked
+// dependencies. It leaves the choice of the tools' own directories to the PKGBUILD, because
+// those paths end up in the packages.
+func (s *Site) setLockedEnv(spec *sandbox.Spec) {
+	if s.locked == nil {
+		return
+	}
+	if s.locked.Go != nil {
+		modules := goModulesEnvironment(s)
+		spec.Env["GOPROXY"] = modules["GOPROXY"]
+		spec.Env["GOSUMDB"] = modules["GOSUMDB"]
+	}
+	if !s.locked.Packages.Empty() {
+		spec.Env["PATH"] = s.path(path.Join(inPath, locksDir, lockfile.WrapperDir)) + ":" + spec.Env["PATH"]
+	}
 }

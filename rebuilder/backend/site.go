@@ -1,16 +1,25 @@
 package backend
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/buildenv"
+	"github.com/reprosign/reprosign/internal/source/image"
 	"github.com/reprosign/reprosign/internal/source/lockfile"
+	"github.com/reprosign/reprosign/rebuilder/roots"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -175,4 +184,147 @@ func makeReadable(dir string) error {
 		}
 		return root.Chmod(p, mode)
 	})
+}
+
+// uniform reports whether commands run with [sandbox.Spec.Uniform], which hides differences
+// between rebuilders such as the build's uid. That changes the output of some builds, so it
+// applies only to Git recipes.
+func (s *Site) uniform() bool { return s.checkout != nil }
+
+// openInputs lets the build read the fetched files. In a uniform build it also sets their
+// times to that of the commit and, if the sandbox has namespaces, makes the build their
+// owner, because tar and cp -p record a file's time and owner.
+func (s *Site) openInputs() error {
+	if err := makeReadable(s.In); err != nil || !s.uniform() {
+		return err
+	}
+	return filepath.WalkDir(s.In, func(name string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.Type()&fs.ModeSymlink == 0 {
+			err = os.Chtimes(name, s.checkout.committed, s.checkout.committed) //nolint:gosec // no link is followed, and no build runs yet
+		}
+		return errors.Join(err, s.Slot.Lend(name))
+	})
+}
+
+// describe adds the build's uid, CPU count and directory to a statement's environment, for
+// Git builds. They explain a different result at an isolation level without namespaces, or
+// on a larger machine.
+func (s *Site) describe(env map[string]string, result sandbox.Result) {
+	if s.checkout == nil {
+		return
+	}
+	env["uid"] = strconv.FormatUint(uint64(result.UID), 10)
+	env["cpus"] = strconv.Itoa(runtime.NumCPU())
+	env["directory"] = s.scratch
+	// Without namespaces the build sees the host's path. Votes are public, so only the end
+	// of that path is recorded.
+	if s.path(s.scratch) != s.scratch {
+		env["directory"] = ".../" + filepath.Base(filepath.Dir(s.Build)) + buildPath
+	}
+}
+
+// classifyStart attributes an error from the sandbox to its cause, as classifyRoot does. It
+// also recognizes a machine that forbids user namespaces, from the command's output.
+func classifyStart(err error, outputTail []byte) error {
+	if !bytes.HasPrefix(outputTail, []byte("unshare: unshare failed")) {
+		return classifyRoot(err)
+	}
+	return Fault(attest.CauseConfiguration, "allow user namespaces: set user.max_user_namespaces to 10000 with sysctl",
+		fmt.Errorf("the build requires a user namespace, and this machine allows none (user.max_user_namespaces): %w", err))
+}
+
+// packageListOf returns the source file that lists the packages of the build environment,
+// if sources has one.
+func packageListOf(sources []attest.Source) (attest.Source, bool) {
+	i := slices.IndexFunc(sources, func(s attest.Source) bool { return s.Name == buildenv.SourceName })
+	if i < 0 {
+		return attest.Source{}, false
+	}
+	return sources[i], true
+}
+
+// imageOf returns the container image that a Git recipe builds in, or "" if there is none.
+// It ignores the parameter "image" of other back-ends, where it has a different meaning.
+func imageOf(recipe attest.Recipe) string {
+	source, _ := recipe.Git()
+	return source.Image
+}
+
+// hasRoot reports whether a recipe pins its build environment, as a list of packages or as an image.
+func hasRoot(recipe attest.Recipe) bool {
+	_, listed := packageListOf(recipe.Sources)
+	return listed || imageOf(recipe) != ""
+}
+
+// enter obtains the job's build environment from store and makes it the root directory of
+// the commands in s, the job's place in the sandbox. tools describes the environment for
+// the rebuilder's statement: the versions of its main packages, or the image's manifest
+// digest. The store keeps the directory until leave is called.
+func (s *Site) enter(ctx context.Context, job Job, store *roots.Store, log io.Writer) (tools map[string]string, leave func(), err error) {
+	if store == nil {
+		return nil, nil, Fault(attest.CauseConfiguration, "set packages.dir to a directory for the packages of build environments",
+			errors.New("the recipe requires a build environment, and this rebuilder does not install them"))
+	}
+	if reference := imageOf(job.Recipe); reference != "" {
+		root, err := store.Image(ctx, reference, log)
+		if err != nil {
+			return nil, nil, classifyRoot(err)
+		}
+		s.Root, s.image = root.Dir, root.Image
+		return map[string]string{environmentManifest: "sha256:" + root.Digest.String()}, root.Release, nil
+	}
+	list, err := os.ReadFile(filepath.Join(s.In, buildenv.SourceName))
+	if err != nil {
+		return nil, nil, err
+	}
+	wanted := roots.Wanted{List: list, Archives: job.Archives, Keep: job.KeepPackages}
+	if s.checkout != nil { // only a Git checkout states which packages it requires
+		wanted.Packages = s.checkout.Packages()
+	}
+	root, err := store.Root(ctx, wanted, log)
+	if err != nil {
+		return nil, nil, classifyRoot(err)
+	}
+	s.Root = root.Dir
+	tools = map[string]string{}
+	for _, p := range root.Packages {
+		if isTool(p.Name) {
+			tools[p.Name] = p.Version
+		}
+	}
+	return tools, root.Release, nil
+}
+
+// isTool reports whether statements record the version of the package name. These packages
+// explain most differences between builds.
+func isTool(name string) bool {
+	return slices.Contains([]string{"dpkg-dev", "debhelper", "gcc", "binutils", "libc6", "glibc", "pacman"}, name)
+}
+
+// classifyRoot attributes an error from creating or entering a build environment to the
+// machine, the recipe or a download. It returns other errors unchanged.
+func classifyRoot(err error) error {
+	var machine *roots.MachineError
+	var registry *image.DownloadError
+	switch {
+	case errors.As(err, &machine):
+		return Fault(machine.Cause, machine.Remedy, err)
+	case errors.Is(err, sandbox.ErrNoRoots):
+		return Fault(attest.CauseConfiguration, "the machine does not allow build environments; reprosign-rebuilder check says what to change", err)
+	case errors.Is(err, attest.ErrMalformed), errors.Is(err, buildenv.ErrUnvouched), errors.Is(err, roots.ErrInstall):
+		return &Failure{Outcome: attest.BuildFailed, Err: fmt.Errorf("recipe: %w", err)}
+	case errors.Is(err, sandbox.ErrNoShell):
+		return refuse("%w; name an image that has a shell", err)
+	case errors.Is(err, sandbox.ErrNoTool):
+		return refuse("%w; add util-linux and coreutils to its packages", err)
+	case errors.As(err, &registry):
+		remedy := registry.Reason + ": check the image's name and digest, and that this rebuilder can download it"
+		return &Failure{Outcome: attest.FetchFailed, Err: &explained{err, because(attest.CauseDownload, remedy)}}
+	case errors.Is(err, roots.ErrFetch):
+		return &Failure{Outcome: attest.FetchFailed, Err: err}
+	}
+	return err
 }

@@ -17,18 +17,23 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path"
 	"path/filepath"
 	"strconv"
 	"time"
+	"unicode"
 
+	"github.com/go-json-experiment/json"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/format/builddiff"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
 )
 
@@ -286,4 +291,76 @@ func (w *Worker) outcomeOf(r sandbox.Result) (outcome, note string) {
 		return bus.Compared, "diffoscope found no difference, although the files are not identical."
 	}
 	return bus.ComparisonFailed, fmt.Sprintf("diffoscope ended with status %d.", r.ExitCode)
+}
+
+// saveState writes the comparison that the coordinators assigned to this worker to the
+// state file, if one is configured, so that the worker can resume it after a restart. It
+// only logs a failure, because the comparison can run without the file.
+func (w *Worker) saveState(ctx context.Context, c *bus.Comparison) {
+	if w.StateFile == "" {
+		return
+	}
+	data, err := json.Marshal(c)
+	if err == nil {
+		err = durable.Replace(w.StateFile, data, 0o600)
+	}
+	if err != nil {
+		w.Log.WarnContext(ctx, "storing the comparison in progress failed; a restart would delay it", slog.Any("reason", err))
+	}
+}
+
+// loadState returns the comparison in the state file, or nil. It ignores a file older than
+// [MaxTimeout], so that a comparison that crashes the rebuilder is not repeated forever.
+func (w *Worker) loadState() *bus.Comparison {
+	if info, err := os.Stat(w.StateFile); err != nil || time.Since(info.ModTime()) > MaxTimeout {
+		return nil
+	}
+	var c bus.Comparison
+	if data, err := os.ReadFile(w.StateFile); err != nil || json.Unmarshal(data, &c) != nil {
+		return nil
+	}
+	return &c
+}
+
+// removeState removes the state file, if there is one.
+func (w *Worker) removeState() error {
+	if err := os.Remove(w.StateFile); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// reportText returns the report of a comparison: note, followed by printed, which is
+// diffoscope's output, sanitized for display. truncated indicates that printed is already
+// incomplete. The result has at least one byte and at most [bus.MaxComparison] bytes.
+func reportText(note string, printed []byte, truncated bool) []byte {
+	text := printed
+	if len(printed) == 0 && note == "" {
+		note = "diffoscope printed nothing."
+	}
+	if note != "" {
+		text = append([]byte(note+"\n"), printed...)
+	}
+	text = clean(text)
+	if room := bus.MaxComparison - len(builddiff.CutNote); truncated || len(text) > room {
+		text = text[:min(len(text), room)]
+		text = text[:bytes.LastIndexByte(text, '\n')+1] // drop the incomplete last line
+		return append(text, builddiff.CutNote...)
+	}
+	return text
+}
+
+// clean replaces characters that could mislead a terminal or a reader with '?': control
+// characters other than newline and tab, bidirectional controls, and invalid UTF-8. The
+// text never grows.
+func clean(text []byte) []byte {
+	return bytes.Map(func(r rune) rune {
+		if r == '\n' || r == '\t' {
+			return r
+		}
+		if r == unicode.ReplacementChar || unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
+			return '?'
+		}
+		return r
+	}, text)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
 	"github.com/reprosign/reprosign/internal/base/retry"
+	"github.com/reprosign/reprosign/internal/bus"
 )
 
 const (
@@ -381,4 +382,76 @@ func (l *Ledger) isOwn(leaf attest.Digest) bool {
 	_, own := l.own[leaf]
 	delete(l.own, leaf)
 	return own
+}
+
+// Verified returns the newest checkpoint that the ledger has verified, or nil if there is
+// none, and the newest policy that it knows. It also works while the ledger has halted, but
+// returns no checkpoint if [Open] found a recorded fork and so loaded nothing. It fails
+// only if ctx ends before it gets the ledger's lock.
+func (l *Ledger) Verified(ctx context.Context) (checkpoint []byte, newest *policy.Version, err error) {
+	select {
+	case l.sem <- struct{}{}:
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	}
+	defer l.unlock()
+	checkpoint = l.note
+	// If the ledger has emptied its file and is reading the log again, the checkpoint from
+	// before that is the newest until the ledger has caught up.
+	if l.awaited.reached.Size > l.follower.Confirmed().Size {
+		checkpoint = l.awaited.Checkpoint
+	}
+	return checkpoint, l.follower.Chain().Newest(), nil
+}
+
+// Revocations returns the revocations of signing certificates among the log entries that
+// the ledger has read, without contacting a coordinator. It also works while the ledger has
+// halted, but returns none if [Open] found a recorded fork and so loaded nothing. It fails
+// only if ctx ends before it gets the ledger's lock.
+func (l *Ledger) Revocations(ctx context.Context) ([]translog.RevocationFact, error) {
+	select {
+	case l.sem <- struct{}{}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	defer l.unlock()
+	return l.follower.Revocations(), nil
+}
+
+// Reader serves a log. The ledger does not trust it, and verifies whatever it returns.
+type Reader interface {
+	// Read returns the newest published checkpoint, or nil if there is none. It also returns
+	// any number of the entries that the checkpoint covers, beginning at the index from. If
+	// there is no such entry yet, Read waits for one, at most for the given time.
+	Read(ctx context.Context, from int64, wait time.Duration) (checkpoint []byte, entries []translog.Entry, err error)
+	// Policies returns the signed policies of the log, in any order. The ledger needs the
+	// policies before the pinned policy to verify old entries.
+	Policies(ctx context.Context) ([]*attest.Envelope, error)
+}
+
+// Bus is the part of the message bus that [OverBus] uses.
+type Bus interface {
+	ReadLog(ctx context.Context, q bus.LogRequest) (bus.LogReply, error)
+	Policies(ctx context.Context, q bus.PolicyRequest) (bus.PolicyReply, error)
+}
+
+// OverBus returns a [Reader] that reads the log from the coordinators through b.
+func OverBus(b Bus) Reader { return overBus{b} }
+
+type overBus struct{ Bus }
+
+// Read implements [Reader].
+func (o overBus) Read(ctx context.Context, from int64, wait time.Duration) ([]byte, []translog.Entry, error) {
+	seconds := min(int((wait+time.Second-1)/time.Second), bus.MaxLogWait)
+	r, err := o.ReadLog(ctx, bus.LogRequest{From: from, WaitSeconds: seconds})
+	if len(r.Checkpoint) == 0 { // the bus sends a missing checkpoint as an empty string
+		r.Checkpoint = nil
+	}
+	return r.Checkpoint, r.Entries, err
+}
+
+// Policies implements [Reader].
+func (o overBus) Policies(ctx context.Context) ([]*attest.Envelope, error) {
+	r, err := o.Bus.Policies(ctx, bus.PolicyRequest{})
+	return r.Policies, err
 }

@@ -4,13 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/translog"
+	"github.com/reprosign/reprosign/internal/base/durable"
+	"github.com/reprosign/reprosign/internal/format/lostnames"
 )
 
 // prepare gets the ledger ready to read entries. It writes the first line of a new file.
@@ -347,4 +352,185 @@ func (l *Ledger) chainsAhead(ctx context.Context) (chains []*policy.Chain, err e
 		chains = append(chains, chain)
 	}
 	return chains, err
+}
+
+// largestVerified returns the largest checkpoint of the present log that the ledger has
+// verified, or zero. While the ledger reads the log again, that is the checkpoint which it
+// had reached before.
+func (l *Ledger) largestVerified() translog.Checkpoint {
+	known := l.follower.Confirmed()
+	if known.Size >= l.awaited.reached.Size {
+		return known
+	}
+	return l.awaited.reached
+}
+
+// nextLogPolicy detects a next log, which the admins begin under a new origin (name) and
+// key, for example after restoring a backup. note is the signed checkpoint that the
+// reader serves.
+//
+// It returns the newest policy that the admins signed, if that policy names the key that
+// signed note, and is newer than the policies of the verified log. Otherwise it returns
+// nil. It returns an error if it found no such policy, but could not fetch or read all
+// policies.
+func (l *Ledger) nextLogPolicy(ctx context.Context, note []byte) (*policy.Version, error) {
+	ended := l.largestVerified()
+	// A next log needs a verified log before it, and a checkpoint with another origin.
+	if ended.Size == 0 || note == nil || translog.Origin(note) == ended.Origin {
+		return nil, nil
+	}
+	chains, fetchErr := l.chainsAhead(ctx)
+	for _, chain := range chains {
+		next := chain.Newest()
+		if _, err := translog.OpenCheckpoint(note, next.Log.Key); err != nil {
+			continue
+		}
+		if next.Serial > l.lastPolicyOf(ended.Origin).Serial {
+			return next, nil
+		}
+	}
+	return nil, fetchErr
+}
+
+// lastPolicyOf returns the last policy that was in force for the log with this origin, or
+// the policy in force now if there is none. The two differ if the ledger has read a next
+// log's policy before it could compare the checkpoint.
+func (l *Ledger) lastPolicyOf(origin string) *policy.Version {
+	for _, v := range slices.Backward(l.follower.Policies()) {
+		if v.Log.Origin == origin {
+			return v
+		}
+	}
+	return l.follower.InForce()
+}
+
+// changeLog switches to a next log, although that log lacks entries that the ledger has
+// verified. next is the policy that names it. changeLog keeps a copy of the ledger's file
+// and restarts the ledger. If the operator has not named the log in [Config].NextLog, it
+// halts the ledger with [ErrNextLog] instead.
+//
+// The admins' signatures are not enough: a policy does not say which entries may be lost,
+// so a coordinator could drop withdrawals whenever the log changes.
+func (l *Ledger) changeLog(ctx context.Context, next *policy.Version) error {
+	ended := l.largestVerified()
+	if next.Log.Origin != l.allowedNextLog {
+		l.broken = fmt.Errorf("%w: policy %d replaces log %s by %s, which does not continue the %d entries verified here; "+
+			"ask the admins whether they restored a backup, and to repeat lost withdrawals; "+
+			"then stop the signer and run `reprosign restore --in-place --trust policy.json` with their policy, which sets next_log = %q",
+			ErrNextLog, next.Serial, ended.Origin, next.Log.Origin, ended.Size, next.Log.Origin)
+		return l.broken
+	}
+	kept := filepath.Join(l.directory, lostnames.EndedLog(ended.Origin))
+	if err := l.markBrokenOn(l.keepCopy(kept)); err != nil {
+		return err
+	}
+	// From now on the ledger refuses every log that lacks this policy, including the ended log.
+	if err := l.markBrokenOn(l.storeAwaited(awaited{Policy: l.awaited.Policy, Serial: next.Serial})); err != nil {
+		return err
+	}
+	l.log.WarnContext(ctx, "continuing in the next log, which lacks entries of the ended one",
+		slog.String("ended", ended.Origin), slog.Int64("size", ended.Size), slog.String("log", next.Log.Origin), slog.String("copy", kept))
+	return l.restart()
+}
+
+// keepCopy copies the ledger's file: it may be the only record of the lost entries.
+func (l *Ledger) keepCopy(path string) error {
+	f, err := os.Open(filepath.Join(l.directory, logName))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return durable.Copy(path, f, fileMode)
+}
+
+// The reasons why the ledger, the signer's verified copy of the log, halts. While it is
+// halted, the signer neither decides nor signs.
+var (
+	// ErrForked means that the log's key signed two histories, or that the served entries
+	// do not match the signed history. The halt lasts until a person removes the file that
+	// records the fork.
+	ErrForked = translog.ErrForked
+	// ErrShrunk means that the published log lacks entries or a policy that the ledger has
+	// seen before: the log's database was restored, or the log is dishonest.
+	ErrShrunk = errors.New("log has become shorter")
+	// ErrMissingBody means that the reader does not serve an entry, or the envelope that an
+	// entry names.
+	ErrMissingBody = translog.ErrMissingBody
+	// ErrOldPolicy means that the log has entries under a policy that is older than all
+	// known policies.
+	ErrOldPolicy = translog.ErrOldPolicy
+	// ErrNextLog means that the admins replaced the log, for example after restoring a
+	// backup, and that the next log lacks entries which were verified before. The halt
+	// lasts until [Config].NextLog names that log.
+	ErrNextLog = errors.New("the log has ended")
+	// ErrUnreadablePolicy means that the admins signed a policy that this program cannot
+	// read. The halt lasts until a newer version of the program is installed. If the log
+	// does not contain that policy, pinning a newer policy can end it too.
+	ErrUnreadablePolicy = policy.ErrUnreadable
+	// ErrUnwitnessed means that fewer witnesses than the policy requires have cosigned the
+	// newest checkpoint.
+	ErrUnwitnessed = errors.New("checkpoint lacks cosignatures of the policy's witnesses")
+	// ErrBadCheckpoint means that the newest checkpoint is not signed by the log's key.
+	ErrBadCheckpoint = errors.New("checkpoint is not the log's")
+)
+
+// The names of the ledger's file, and of the file that records a fork.
+const (
+	logName    = "log.jsonl"
+	forkedName = "forked.txt"
+)
+
+// withAdvice adds the operator's next step to an error about the pinned policy, the one
+// that the signer is configured to trust. It returns other errors, and nil, unchanged.
+func withAdvice(err error) error {
+	switch {
+	case errors.Is(err, policy.ErrOtherChain):
+		return fmt.Errorf("the pinned policy does not fit the log: %w; pin a policy of this installation that is in its log, and keep the signer's state", err)
+	case errors.Is(err, translog.ErrPinNotLogged):
+		return fmt.Errorf("%w; after a restore, the signer only waits until the witnesses cosign the next log; otherwise have the admins submit it and those before it, or pin a policy that is in the log", err)
+	case errors.Is(err, ErrOldPolicy):
+		return fmt.Errorf("%w; pin the trust.json that reprosign trust export writes, or the log's first policy", err)
+	}
+	return err
+}
+
+// recordFork writes the two checkpoints that prove a fork to a file. While that file exists,
+// [Open] returns a halted ledger.
+func (l *Ledger) recordFork(cause error, note []byte) error {
+	verified := l.note
+	// While the ledger reads the log again from the start, l.awaited holds the larger
+	// checkpoint that it had verified before.
+	if l.awaited.reached.Size > l.follower.Confirmed().Size {
+		verified = l.awaited.Checkpoint
+	}
+	text := fmt.Sprintf(`This signer has stopped: %v.
+
+It decides and signs nothing until a person has found out why and removed this
+file; docs/operate/troubleshooting.md, "The signer has halted", says how. Keep a copy: the two
+checkpoints below prove to anybody what the log's key signed.
+
+Verified before:
+
+%s
+Served since, with other entries behind it:
+
+%s`, cause, verified, note)
+	path := filepath.Join(l.directory, forkedName)
+	if err := durable.Replace(path, []byte(text), fileMode); err != nil {
+		cause = errors.Join(cause, err)
+	}
+	return fmt.Errorf("%w; see %s", cause, path)
+}
+
+// checkForked returns [ErrForked] if an earlier run has recorded a fork.
+func checkForked(directory string) error {
+	path := filepath.Join(directory, forkedName)
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("%w: read %s, find out why, and remove it", ErrForked, path)
 }

@@ -277,3 +277,183 @@ func checkUserID(user string) error {
 	}
 	return nil
 }
+
+// UserRole returns the role of a user. It requires an administrator, or an Operator that
+// queries itself.
+func (a *Admin) UserRole(ctx context.Context, user string) (Role, error) {
+	if err := checkUserID(user); err != nil {
+		return "", fmt.Errorf("reading the role of a user: %w", err)
+	}
+	about, err := getJSON[struct {
+		Role Role `json:"role"`
+	}](ctx, a, "get_user", "users/"+user)
+	if err != nil {
+		return "", fmt.Errorf("reading the role of user %q: %w", user, err)
+	}
+	return about.Role, nil
+}
+
+// SetUserPassphrase replaces a user's passphrase. It requires an administrator in the
+// user's own namespace, or an Operator that changes its own passphrase.
+func (a *Admin) SetUserPassphrase(ctx context.Context, user, passphrase string) error {
+	if err := errors.Join(checkUserID(user), checkPassphrase(passphrase)); err != nil {
+		return fmt.Errorf("setting the passphrase of a user: %w", err)
+	}
+	return a.send(ctx, request{name: "set_user_passphrase", method: http.MethodPost, path: "users/" + user + "/passphrase", secret: true}, struct {
+		Passphrase string `json:"passphrase"`
+	}{passphrase})
+}
+
+// DeleteUser removes a user of the administrator's own namespace.
+func (a *Admin) DeleteUser(ctx context.Context, user string) error {
+	if err := checkUserID(user); err != nil {
+		return fmt.Errorf("deleting a user: %w", err)
+	}
+	return a.send(ctx, request{name: "delete_user", method: http.MethodDelete, path: "users/" + user}, nil)
+}
+
+// RemoveUserTag removes a tag from an Operator. If the user does not have the tag, the
+// error wraps key.ErrMisconfigured.
+func (a *Admin) RemoveUserTag(ctx context.Context, user, tag string) error {
+	if err := errors.Join(checkUserID(user), key.CheckID(tag)); err != nil {
+		return fmt.Errorf("removing a tag from a user: %w", err)
+	}
+	return a.send(ctx, request{name: "remove_user_tag", method: http.MethodDelete, path: "users/" + user + "/tags/" + tag}, nil)
+}
+
+// ListUsers returns the users that an administrator can see, "id" or "namespace~id", in no particular order.
+func (a *Admin) ListUsers(ctx context.Context) ([]string, error) {
+	list, err := getJSON[[]struct {
+		User string `json:"user"`
+	}](ctx, a, "list_users", "users")
+	if err != nil {
+		return nil, fmt.Errorf("listing users: %w", err)
+	}
+	users := make([]string, len(*list))
+	for i, item := range *list {
+		users[i] = item.User
+	}
+	return users, nil
+}
+
+// ListNamespaces returns the ids of all namespaces, in no particular order. It requires an
+// administrator without a namespace.
+func (a *Admin) ListNamespaces(ctx context.Context) ([]string, error) {
+	return a.listIDs(ctx, "namespaces")
+}
+
+// listIDs returns the ids in the API's collection what, "keys" or "namespaces".
+func (a *Admin) listIDs(ctx context.Context, what string) ([]string, error) {
+	list, err := getJSON[[]struct {
+		ID string `json:"id"`
+	}](ctx, a, "list_"+what, what)
+	if err != nil {
+		return nil, fmt.Errorf("listing %s: %w", what, err)
+	}
+	ids := make([]string, len(*list))
+	for i, item := range *list {
+		ids[i] = item.ID
+	}
+	return ids, nil
+}
+
+// SystemInfo identifies a device and its versions.
+type SystemInfo struct {
+	DeviceID        string `json:"deviceId"`        // survives a factory reset, and is not restored from a backup
+	SoftwareVersion string `json:"softwareVersion"` // of the running firmware, such as "4.0"
+	HardwareVersion string `json:"hardwareVersion"` // "N/A" without hardware
+}
+
+// SystemInfo returns the id and versions of an operational device. It requires an
+// administrator without a namespace.
+func (a *Admin) SystemInfo(ctx context.Context) (SystemInfo, error) {
+	info, err := getJSON[SystemInfo](ctx, a, "get_system_info", "system/info")
+	if err != nil {
+		return SystemInfo{}, fmt.Errorf("reading the device's id and version: %w", err)
+	}
+	return *info, nil
+}
+
+// Clock returns the device's time, in whole seconds. It needs no credentials, and works in every state.
+func (a *Admin) Clock(ctx context.Context) (time.Time, error) {
+	got, err := a.client.do(ctx, stateRequest)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("reading the device's clock: %w", err)
+	}
+	now, err := http.ParseTime(got.header.Get("Date"))
+	if err != nil {
+		return time.Time{}, fmt.Errorf("reading the device's clock: %w: its answer has no valid date", key.ErrUnavailable)
+	}
+	return now, nil
+}
+
+// SetClock sets the device's time. It requires an administrator without a namespace.
+func (a *Admin) SetClock(ctx context.Context, now time.Time) error {
+	return a.send(ctx, request{name: "set_time", method: http.MethodPut, path: "config/time"}, struct {
+		Time string `json:"time"`
+	}{now.UTC().Format(time.RFC3339)})
+}
+
+// boot is the device's setting for unattended boot.
+type boot struct {
+	Status string `json:"status"` // "on" or "off"
+}
+
+// UnattendedBoot reports whether the device is set to unlock itself when it starts. After a
+// restore from another device the setting has no effect until it is set again. It requires
+// an administrator without a namespace.
+func (a *Admin) UnattendedBoot(ctx context.Context) (bool, error) {
+	setting, err := getJSON[boot](ctx, a, "get_unattended_boot", "config/unattended-boot")
+	if err != nil {
+		return false, fmt.Errorf("reading how the device starts: %w", err)
+	}
+	return setting.Status == "on", nil
+}
+
+// SetUnattendedBoot sets whether the device unlocks itself when it starts. It requires an
+// administrator without a namespace.
+func (a *Admin) SetUnattendedBoot(ctx context.Context, on bool) error {
+	setting := boot{"off"}
+	if on {
+		setting.Status = "on"
+	}
+	return a.send(ctx, request{name: "set_unattended_boot", method: http.MethodPut, path: "config/unattended-boot"}, setting)
+}
+
+// SetUnlockPassphrase replaces the unlock passphrase. Earlier backups still need the
+// earlier passphrase. It returns [ErrWrongPassphrase] if current is wrong. It requires an
+// administrator without a namespace.
+func (a *Admin) SetUnlockPassphrase(ctx context.Context, current, next string) error {
+	return a.replacePassphrase(ctx, "unlock", current, next)
+}
+
+// SetBackupPassphrase is like [Admin.SetUnlockPassphrase], for the passphrase that encrypts backups. If the device has
+// none yet, current is "".
+func (a *Admin) SetBackupPassphrase(ctx context.Context, current, next string) error {
+	return a.replacePassphrase(ctx, "backup", current, next)
+}
+
+func (a *Admin) replacePassphrase(ctx context.Context, which, current, next string) error {
+	if err := checkPassphrase(next); err != nil {
+		return fmt.Errorf("setting the %s passphrase: %w", which, err)
+	}
+	return a.send(ctx, request{
+		name: "set_" + which + "_passphrase", method: http.MethodPut, path: "config/" + which + "-passphrase",
+		secret: true, explain: wrongPassphrase(which),
+	}, struct {
+		Next    string `json:"newPassphrase"`
+		Current string `json:"currentPassphrase"`
+	}{next, current})
+}
+
+// wrongPassphrase returns an explain function that maps status 403 with a body to
+// [ErrWrongPassphrase]. Without a body, 403 means that the user lacks the role. which names
+// the passphrase in the error.
+func wrongPassphrase(which string) func(*response) error {
+	return func(resp *response) error {
+		if resp.status != http.StatusForbidden || len(resp.body) == 0 {
+			return nil
+		}
+		return fmt.Errorf("%w: %w: the device has another %s passphrase", key.ErrMisconfigured, ErrWrongPassphrase, which)
+	}
+}

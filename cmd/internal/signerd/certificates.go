@@ -6,14 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/reprosign/reprosign/attest/authenticode"
 	"github.com/reprosign/reprosign/attest/openpgp"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/config"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/userfile"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
+	"github.com/reprosign/reprosign/internal/service/daemon"
+	"github.com/reprosign/reprosign/internal/service/health"
+	"github.com/reprosign/reprosign/internal/service/keyhealth"
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
@@ -209,4 +215,198 @@ func (l *loader) handToSigner(ctx context.Context, c signingkey.Certificate, id 
 	l.counts.add(c.Fingerprint(), id)
 	l.log.InfoContext(ctx, "certificate loaded", slog.String("certificate", c.Fingerprint()), slog.String("key", id), slog.String("validity", c.Validity()))
 	return nil
+}
+
+// openSecureBoot opens the key id for Secure Boot. It returns an error if an OpenPGP
+// certificate in uses has the same key, because a Secure Boot key must sign nothing else.
+func openSecureBoot(ctx context.Context, device key.Device, uses signingkey.Uses, id string) (key.SHA256Key, error) {
+	k, err := key.OpenSHA256(ctx, device, id)
+	if err != nil {
+		return nil, err
+	}
+	if err := uses.CheckSecureBoot(id, k.Public()); err != nil {
+		return nil, err
+	}
+	return k, nil
+}
+
+// openCertified is like [openSecureBoot], but also checks that the key belongs to c.
+func openCertified(ctx context.Context, device key.Device, uses signingkey.Uses, id string, c signingkey.X509) (key.SHA256Key, error) {
+	k, err := openSecureBoot(ctx, device, uses, id)
+	if err != nil {
+		return nil, err
+	}
+	return k, c.CheckKey(id, k.Public())
+}
+
+// loadSecureBoot passes a Secure Boot certificate and its key to the signer, unless it is
+// already loaded. An X.509 certificate needs no reloading, because any change gives it a
+// new fingerprint.
+func (l *loader) loadSecureBoot(ctx context.Context, uses signingkey.Uses, entry signingkey.Key) error {
+	c, err := signingkey.ReadX509(entry.File)
+	if err != nil {
+		return err
+	}
+	alreadyLoaded := l.counts.keyOf(c.Fingerprint()) != ""
+	if alreadyLoaded {
+		return nil
+	}
+	k, err := openCertified(ctx, l.device, uses, entry.ID, c)
+	if err != nil {
+		return err
+	}
+	if err := l.holdSecureBoot(c.Certificate, k); err != nil {
+		return err
+	}
+	l.counts.add(c.Fingerprint(), entry.ID)
+	l.log.InfoContext(ctx, "certificate for Secure Boot loaded", slog.String("certificate", c.Fingerprint()), slog.String("key", entry.ID))
+	return nil
+}
+
+// examineSecureBoot returns the health findings about the certificates for Secure Boot. It
+// ignores temporary errors of the device, and does not open the keys if deviceWorks is
+// false, because a failure of the whole device says nothing about any one key.
+func (e *examiner) examineSecureBoot(ctx context.Context, p *policy.Policy, uses signingkey.Uses, deviceWorks bool) []health.Finding {
+	return keyhealth.OfSecureBoot(p, uses.SecureBoot, func(id string, c signingkey.X509) error {
+		if !deviceWorks {
+			return nil
+		}
+		if _, err := openCertified(ctx, e.device, uses, id, c); !isTemporary(err) {
+			return err
+		}
+		return nil
+	})
+}
+
+// checkSecureBoot checks that the device has the key of entry, a table [[secure_boot]] of
+// the settings, and returns a description for the report. version is the newest policy, or
+// nil if it is unknown.
+func checkSecureBoot(ctx context.Context, device key.Device, uses signingkey.Uses, entry signingkey.Key, version *policy.Version) (string, error) {
+	c, err := signingkey.ReadX509(entry.File)
+	if err != nil {
+		return "", err
+	}
+	within, cancel := context.WithTimeout(ctx, daemon.CheckTime)
+	defer cancel()
+	if _, err := openCertified(within, device, uses, entry.ID, c); err != nil {
+		return "", err
+	}
+	found := fmt.Sprintf("%s is key %q in the device, for Secure Boot", c.Fingerprint(), entry.ID)
+	// It is not an error if the policy does not name the certificate. After a certificate
+	// is removed from the policy, its table stays in the settings, so that monitors still
+	// get the signature count of a key that firmware trusts.
+	namesCertificate := func(s policy.Suite) bool { return slices.Contains(s.SecureBoot, c.Fingerprint()) }
+	if version != nil && !slices.ContainsFunc(version.Suites, namesCertificate) {
+		found += fmt.Sprintf("; policy %d does not name it, so it signs nothing", version.Serial)
+	}
+	return found, nil
+}
+
+// currentKeys returns a function that reads the OpenPGP keys from the settings. While the
+// settings cannot be read, the function returns the result of the last successful read, or
+// the argument keys if there was none.
+func currentKeys(file settingsFile, keys []signingkey.Key) func() []signingkey.Key {
+	return func() []signingkey.Key {
+		if s, err := file.read(); err == nil {
+			keys = keyUses(s).OpenPGP
+		}
+		return keys
+	}
+}
+
+// examineRevocations returns a finding for each certificate revocation in the signer's
+// files that is not in the log yet, and so may be unknown to other signers. It uses the
+// signer's copy of the log, so it works while no coordinator is reachable. It returns nil
+// if that copy cannot be queried.
+func (e *examiner) examineRevocations(ctx context.Context, keys []signingkey.Key) []health.Finding {
+	logged, err := e.logCopy.Revocations(ctx)
+	if err != nil {
+		return nil // examineLog reports that the copy of the log does not respond.
+	}
+	var findings []health.Finding
+	for _, r := range FindUnlogged(keys, signingkey.State(e.settings.State), logged) {
+		findings = append(findings, health.Finding{
+			Level: health.Problem, Topic: health.Certificate, Name: "revocation of " + r.Fingerprint, Advice: UnloggedAdvice,
+			Text: "the revocation of certificate " + r.Fingerprint + " is not in the log yet, so other signers may still sign with its key",
+		})
+	}
+	return findings
+}
+
+// Defaults returns the settings that apply where an operator gives none.
+func Defaults() settings.Signer {
+	return settings.Signer{Log: settings.DefaultLog, NetHSM: settings.NetHSM{Workers: 2}}
+}
+
+// keyUses returns the keys that the settings list for OpenPGP and for Secure Boot.
+func keyUses(s settings.Signer) signingkey.Uses {
+	var u signingkey.Uses
+	for _, c := range s.Certificates {
+		u.OpenPGP = append(u.OpenPGP, signingkey.Key{File: c.File, ID: c.Key})
+	}
+	for _, c := range s.SecureBoot {
+		u.SecureBoot = append(u.SecureBoot, signingkey.Key{File: c.File, ID: c.Key})
+	}
+	return u
+}
+
+// readRevocations returns the OpenPGP revocations in the signer's certificate files and
+// state directory. It skips files that cannot be read.
+func readRevocations(s settings.Signer) openpgp.Revocations {
+	return signingkey.Revocations(keyUses(s).OpenPGP, signingkey.State(s.State))
+}
+
+// settingsFile detects changes to the settings file of a running signer. It compares the
+// file with its content at startup, so flags and environment variables do not cause
+// differences.
+type settingsFile struct {
+	from  config.Source
+	first settings.Signer // as read at startup
+}
+
+func watchSettings(from config.Source) settingsFile {
+	f := settingsFile{from: from}
+	f.first, _ = f.read() // Serve's caller has just read it successfully
+	return f
+}
+
+func (f settingsFile) read() (settings.Signer, error) { return config.Load(f.from, Defaults()) }
+
+// deviceReplaced reports whether the file names another NetHSM than at the start.
+func (f settingsFile) deviceReplaced() bool {
+	s, err := f.read()
+	return err == nil && s.NetHSM.URL != f.first.NetHSM.URL
+}
+
+// examine returns a warning if the settings can no longer be read, or if a restarted signer
+// would configure its device differently. current and readErr are the results of
+// [settingsFile.read].
+func (f settingsFile) examine(current settings.Signer, readErr error) []health.Finding {
+	finding := health.Finding{Level: health.Warning, Topic: health.Signer, Name: "settings"}
+	switch {
+	case readErr != nil:
+		finding.Text = "the signer can no longer read its configuration"
+		finding.Detail = readErr.Error()
+		finding.Advice = "fix the file, or the signer will not start again"
+	case !sameDevice(current, f.first):
+		finding.Text = "the running signer uses a device configuration that differs from its configuration file"
+		finding.Detail = fmt.Sprintf("%s has changed since process %d started", f.from.File, os.Getpid())
+		finding.Advice = "check the file, for a NetHSM with `reprosign hsm check`; then restart the signer: " +
+			"`systemctl restart reprosign-signer`, or under `reprosign run`, `kill` its process"
+	default:
+		return nil
+	}
+	return []health.Finding{finding}
+}
+
+// sameDevice reports whether a signer would open its device in the same way with both settings.
+func sameDevice(a, b settings.Signer) bool {
+	for _, d := range settings.Devices() {
+		if d.Location(a) != d.Location(b) || d.Secret(a) != d.Secret(b) {
+			return false
+		}
+	}
+	a.NetHSM.Tag = b.NetHSM.Tag // The signer does not use Tag and Boot, so ignore them.
+	a.NetHSM.Boot = b.NetHSM.Boot
+	return a.NetHSM == b.NetHSM && a.Softkey == b.Softkey && a.State == b.State
 }

@@ -37,7 +37,7 @@ var forms = []struct {
 		"rebuilder/backend", "rebuilder/compare/compare.go", "rebuilder/roots", "rebuilder/sandbox",
 		// Temporary files.
 		"internal/admin/postgres/lock.go", "internal/base/userfile/read.go", "internal/source/image/image.go", "internal/admin/policyedit/editor.go",
-		"rebuilder/explain_files.go", "internal/client/installcheck/scratch.go",
+		"rebuilder/explain.go", "internal/client/installcheck/scratch.go",
 		// Files that grow, and devices.
 		"cmd/reprosign/wait_result.go", "internal/keys/signingkey/state.go", "internal/base/userfile/write.go", "monitor/state.go", "rebuilder/spool.go",
 		// The soft HSM saves its state at each signature, and need not survive a power cut.

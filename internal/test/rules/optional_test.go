@@ -19,11 +19,11 @@ import (
 // uncheckedInterfaces are the optional interfaces that have no check at compile time, each with the
 // reason why a missing method permits nothing. An interface without a name is listed by its file.
 var uncheckedInterfaces = map[string]string{
-	"attest/openpgp/algorithm.go":            "every public key of the standard library has Equal",
+	"attest/openpgp/publickey.go":            "every public key of the standard library has Equal",
 	"internal/keys/signingkey/uses.go":       "every public key of the standard library has Equal",
 	"signer/key/key.go":                      "every public key of the standard library has Equal",
-	"coordinator/store/release_upload.go":    "the upload fails if the state of the hash cannot be stored",
-	"coordinator/store/db_dsn.go":            "it only shortens the text of an error",
+	"coordinator/store/release_deliver.go":   "the upload fails if the state of the hash cannot be stored",
+	"coordinator/store/db_open.go":           "it only shortens the text of an error",
 	"cmd/internal/console.errorWithCommands": "it only changes how an error is printed",
 	"cmd/internal/console.errorWithLines":    "it only adds lines to the advice of an error",
 	"internal/base/failure.advisor":          "it only adds advice to an error",

@@ -24,7 +24,7 @@ var sentenceReaders = map[string]string{
 
 	"cmd/internal/console/usage.go":  "the errors of cobra have no types",
 	"cmd/reprosign-pkcs11/module.go": "the PKCS#11 library has the name of a code only in its error's text",
-	"coordinator/store/db_dsn.go":    "the driver has no types for the faults of a connection string",
+	"coordinator/store/db_open.go":   "the driver has no types for the faults of a connection string",
 	"internal/bus/denial.go":         "NATS names a refused subject only in a text",
 	"rebuilder/sandbox/probe.go":     "the error quotes what bubblewrap printed",
 
