@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/format/savedtext"
 )
 
 // beginBlock begins an armored certificate.
@@ -67,12 +68,16 @@ func (s *Search) ReadFile(path string) error {
 	}
 	// The first byte of binary OpenPGP data has its high bit set, unlike that of ASCII
 	// text.
-	if start := bytes.Index(data, []byte(beginBlock)); start >= 0 && data[0]&0x80 == 0 {
-		data = data[start:] // Skip the description that an export puts before the certificate.
-	} else if len(data) == 0 || data[0]&0x80 == 0 { // The file is empty, or text of another kind.
-		return nil
+	if len(data) > 0 && data[0]&0x80 != 0 {
+		return s.AddKeyring(data, path)
 	}
-	return s.AddKeyring(data, path)
+	start := bytes.Index(data, []byte(beginBlock))
+	if start < 0 {
+		_, err := savedtext.Normalize(data) // Text that cannot be read may hide a certificate.
+		return err
+	}
+	// Skip the description that an export puts before the certificate.
+	return s.AddKeyring(data[start:], path)
 }
 
 // AddKeyring adds certificates, binary or armored, with their revocations.

@@ -8,6 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/internal/admin/policyedit"
+	"github.com/reprosign/reprosign/internal/format/savedtext/savedtexttest"
 	"github.com/reprosign/reprosign/internal/keys/revoked"
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 	"github.com/reprosign/reprosign/internal/service/keyhealth"
@@ -41,6 +42,34 @@ func TestARevocationCountsHoweverItIsJoinedToItsCertificate(t *testing.T) {
 		for r, revocation := range revocations {
 			t.Run(c+" certificate, "+r+" revocation", func(t *testing.T) { wantRevoked(t, plain, certificate+revocation) })
 			t.Run(r+" revocation, "+c+" certificate", func(t *testing.T) { wantRevoked(t, plain, revocation+"\n"+certificate) })
+		}
+	}
+}
+
+func TestARevocationInUnreadableTextIsNeverSkippedSilently(t *testing.T) {
+	t.Parallel()
+	certificates, revocations := gpgFiles(t)
+	certificate, revocation := certificates["armored"], revocations["armored"]
+	plain := testkit.Must(openpgp.ParsePublished([]byte(certificate)))
+	var contents []string
+	for _, form := range savedtexttest.Refused(certificate + revocation) {
+		contents = append(contents, form.Saved)
+	}
+	for _, form := range savedtexttest.Refused(revocation) {
+		contents = append(contents, certificate+form.Saved)
+	}
+	for i, content := range contents {
+		path := filepath.Join(t.TempDir(), "key.asc")
+		signertest.Write(t, path, content)
+		if held, err := keyhealth.ReadCertificate(path, nil); err == nil && !held.Revoked {
+			t.Errorf("form %d: doctor misses the revocation", i)
+		}
+		if c, err := openpgp.ParsePublished([]byte(content)); err == nil && !listsRevocation(c.Binary()) {
+			t.Errorf("form %d: a signer misses the revocation", i)
+		}
+		var search revoked.Search
+		if search.ReadFile(path) == nil && len(search.Revocations([]string{plain.Certificate().Fingerprint()})) == 0 {
+			t.Errorf("form %d: a restore misses the revocation", i)
 		}
 	}
 }
