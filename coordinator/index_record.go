@@ -15,7 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 	"github.com/reprosign/reprosign/internal/release/search"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // filesAtOnce bounds one page of [Coordinator.filesBroughtIn].
@@ -266,7 +266,7 @@ func (c *Coordinator) readOffered(ctx context.Context, x currentIndex) ([]pkgsta
 type indexContent struct {
 	// listed has one element for each entry of the package lists, so a file can occur more
 	// than once. Only File and Component are set in each Span.
-	listed []*indexformat.Span
+	listed []*indexrecord.Span
 	keep   int // how many versions of a package the index is set to list
 	// needed lists the uploads that must stay stored: the index file and its package lists.
 	// It is set only for formats whose requests also upload the packages themselves. The
@@ -290,7 +290,7 @@ func readContent(ctx context.Context, store Store, rules *policy.Index, file att
 	if err != nil {
 		return indexContent{}, err
 	}
-	content := indexContent{keep: indexformat.VersionsKept(index.Keep)}
+	content := indexContent{keep: indexrecord.VersionsKept(index.Keep)}
 	if index.Format.SignerReadsPackages {
 		content.needed = []bus.RepositoryFile{{SHA256: file.SHA256, Size: file.Size}}
 		for _, list := range index.Lists {
@@ -298,7 +298,7 @@ func readContent(ctx context.Context, store Store, rules *policy.Index, file att
 		}
 	}
 	err = readUploadedLists(ctx, store, rules, index, func(e repoindex.Entry) error {
-		s := &indexformat.Span{ListedFile: indexformat.ListedFileOf(e), Component: indexformat.ComponentOf(e)}
+		s := &indexrecord.Span{File: indexrecord.FileOf(e), Component: indexrecord.ComponentOf(e)}
 		for _, text := range []*string{&s.Component, &s.Name, &s.Version, &s.Architecture, &s.Source, &s.SourceVersion, &s.FileName} {
 			*text = bus.RecordedText(*text)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/release/backlog"
 	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 	"github.com/reprosign/reprosign/internal/release/search"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -504,13 +504,13 @@ type Store interface {
 	UnrecordedIndex(ctx context.Context, name bus.IndexName) (*attest.Envelope, error)
 	// RecordIndex adds the signed index of decision to the record, unless it or a later
 	// version is already recorded. listed is its content. The record holds an
-	// [indexformat.Span] for each period during which the index listed a file, and starts
+	// [indexrecord.Span] for each period during which the index listed a file, and starts
 	// over if it has missed a signed version. keep is the number of versions of a package
 	// that the index is configured to list. It is stored with the spans of the files that
 	// this version no longer lists.
 	//
 	// It returns [ErrTooLate] if a later version has been signed but not recorded.
-	RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexformat.Span, keep int) error
+	RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error
 	// ReleaseIndexFiles drops the signed request's references to all files except needed,
 	// so that DropFiles can delete them.
 	ReleaseIndexFiles(ctx context.Context, request attest.Digest, needed []bus.RepositoryFile) error

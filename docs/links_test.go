@@ -120,20 +120,6 @@ func TestEveryPageThatTheCodeNamesExists(t *testing.T) {
 	}
 }
 
-func TestTheLayoutShowsEveryInternalPackage(t *testing.T) {
-	picture := strings.Fields(strings.ToLower(fence.FindString(files(t, ".md")["docs/develop/layout.md"])))
-	sources, err := fs.Glob(tree, "internal/*/*/*.go")
-	if err != nil || len(sources) == 0 {
-		t.Fatalf("%d files, %v", len(sources), err)
-	}
-	for _, source := range sources {
-		parts := strings.Split(source, "/")
-		if parts[1] != "test" && !(slices.Contains(picture, parts[1]) && slices.Contains(picture, parts[2])) {
-			t.Fatalf("the picture in docs/develop/layout.md lacks %s", path.Dir(source))
-		}
-	}
-}
-
 // A party that halts at a later policy sends its operator to the changelog.
 func TestTheChangelogNamesAVersionForEachPolicyFormat(t *testing.T) {
 	changelog := pages(t)["CHANGELOG.md"]

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/disk"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
@@ -221,8 +221,8 @@ func (a *Agent) runWithSpace(ctx context.Context, j *job) backend.Report {
 	started := time.Now()
 	for {
 		deletions := a.deletions.Load()
-		spoolFreeBefore := osfile.FreeSpace(a.Spool.dir)
-		freeBefore := osfile.FreeSpace(a.Directories...)
+		spoolFreeBefore := disk.Free(a.Spool.dir)
+		freeBefore := disk.Free(a.Directories...)
 		a.cachesInUse.RLock()
 		report := a.runBackend(ctx, j)
 		a.cachesInUse.RUnlock()
@@ -263,23 +263,23 @@ func isAboutFileIn(dir string, err error) bool {
 // deletionsBefore is the count of deletions when the build began. Deletions for other
 // builds since then count too, because builds that fill a disk together all need the
 // space that the first one frees.
-func (a *Agent) growSpace(ctx context.Context, freeBefore osfile.DiskSpace, deletionsBefore int64) bool {
+func (a *Agent) growSpace(ctx context.Context, freeBefore disk.Space, deletionsBefore int64) bool {
 	a.freeSpace(ctx, freeBefore.Doubled(sandbox.DefaultDiskBytes))
-	now := osfile.FreeSpace(append([]string{a.Spool.dir}, a.Directories...)...)
+	now := disk.Free(append([]string{a.Spool.dir}, a.Directories...)...)
 	return a.deletions.Load() > deletionsBefore && now.Exceeds(freeBefore)
 }
 
 // freeSpace deletes files on the disks that are short of space. A disk is short if it has
-// less free space than the reserve of [osfile.IsDiskShort], or less than wanted specifies
+// less free space than the reserve of [disk.IsShort], or less than wanted specifies
 // for it. wanted may be nil.
 //
 // freeSpace deletes the back-ends' caches first, then build environments, and then the
 // outputs of finished releases. If the spool's disk has its reserve afterwards, it
 // creates the spool's spare file.
-func (a *Agent) freeSpace(ctx context.Context, wanted osfile.DiskSpace) {
+func (a *Agent) freeSpace(ctx context.Context, wanted disk.Space) {
 	a.freeing.Lock()
 	defer a.freeing.Unlock()
-	isShort := func(path string) bool { return osfile.IsDiskShort(path, wanted) }
+	isShort := func(path string) bool { return disk.IsShort(path, wanted) }
 	logDeletion := func(what string, count int, err error) {
 		if count > 0 {
 			a.deletions.Add(1)
@@ -299,7 +299,7 @@ func (a *Agent) freeSpace(ctx context.Context, wanted osfile.DiskSpace) {
 	count, err = a.deleteOutputs(ctx, isShort)
 	logDeletion("outputs of finished releases", count, err)
 	// The spare file reserves the space that the agent needs to start on a full disk.
-	if !osfile.IsDiskShort(a.Spool.dir, nil) {
+	if !disk.IsShort(a.Spool.dir, nil) {
 		logDeletion("spare file", 0, a.Spool.holdSpare())
 	}
 }
@@ -312,7 +312,7 @@ func (a *Agent) deleteCaches(isShort func(string) bool) (count int, err error) {
 	}
 	defer a.cachesInUse.Unlock()
 	for _, b := range a.Backends {
-		caching, ok := b.(osfile.DiskCache)
+		caching, ok := b.(disk.Cache)
 		if !ok {
 			continue
 		}
@@ -320,7 +320,7 @@ func (a *Agent) deleteCaches(isShort func(string) bool) (count int, err error) {
 			if !isShort(path) {
 				break
 			}
-			if err := osfile.RemoveWorkDir(path); err != nil {
+			if err := disk.RemoveWorkDir(path); err != nil {
 				return count, err
 			}
 			count++

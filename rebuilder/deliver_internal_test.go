@@ -31,7 +31,7 @@ func TestOutputsThatCoordinatorsRefuseDoNotFailTheLastUpload(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(spool.path(release), taskFile), nil, fileMode); err != nil {
 		t.Fatal(err)
 	}
-	for kind, fails := range map[bus.Kind]bool{bus.KindDenied: false, bus.KindInvalid: false, bus.KindUnavailable: true} {
+	for kind, fails := range map[bus.Kind]bool{bus.KindDenied: false, bus.KindInvalid: true, bus.KindUnavailable: true} {
 		a := &Agent{Config: Config{Bus: refusing{kind: kind}, Spool: spool, Log: slog.New(slog.DiscardHandler)}}
 		if err := a.uploadBeforeExit(t.Context()); (err != nil) != fails {
 			t.Errorf("after an answer of kind %s: %v", kind, err)

@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 	"github.com/reprosign/reprosign/internal/release/search"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // UnreadIndexes returns the decision about the last signed version of each index, unless
@@ -179,7 +179,7 @@ func (w *Writer) FilesBroughtIn(ctx context.Context, by bus.BroughtBy, afterDige
 }
 
 // spanBatchSize limits the spans in one statement, so that a large index does not hit the
-// statement timeout. An [indexformat.Span] is the range of versions of a repository index
+// statement timeout. An [indexrecord.Span] is the range of versions of a repository index
 // that listed a file.
 const spanBatchSize = 5000
 
@@ -212,7 +212,7 @@ func (w *Writer) UnrecordedIndex(ctx context.Context, name bus.IndexName) (decis
 //
 // If a signed version is missing from the record, the record starts over. The contents of
 // that version are unknown, so the older spans would mislead a rollback.
-func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexformat.Span, keep int) error {
+func (w *Writer) RecordIndex(ctx context.Context, decision attest.Digest, listed []*indexrecord.Span, keep int) error {
 	return w.txAsync(ctx, "recording the index of decision "+decision.Short(), func(tx pgx.Tx) error {
 		step, err := lockRecord(ctx, tx, decision)
 		if err != nil || step.from >= step.to { // from >= to: already recorded
@@ -287,7 +287,7 @@ func lockRecord(ctx context.Context, tx pgx.Tx, decision attest.Digest) (step re
 // spanKey returns the key that identifies s among the currently listed spans. The key omits
 // the file name and the relations (the digest of the package's dependencies and similar
 // fields), because a change of these neither adds nor removes a package.
-func spanKey(s *indexformat.Span) attest.Digest {
+func spanKey(s *indexrecord.Span) attest.Digest {
 	const usualSize = 256 // bytes
 	data := append(make([]byte, 0, usualSize), s.SHA256[:]...)
 	for _, text := range []string{s.Component, s.Name, s.Version, s.Architecture, s.Source, s.SourceVersion} {
@@ -300,9 +300,9 @@ func spanKey(s *indexformat.Span) attest.Digest {
 // compareSpans compares listed with the record's current spans. It returns the spans that
 // are new or whose relations or file name have changed, and the keys of the spans that are
 // no longer listed.
-func compareSpans(ctx context.Context, tx pgx.Tx, record int64, listed []*indexformat.Span) (changed []*indexformat.Span, gone []attest.Digest, err error) {
+func compareSpans(ctx context.Context, tx pgx.Tx, record int64, listed []*indexrecord.Span) (changed []*indexrecord.Span, gone []attest.Digest, err error) {
 	// unmatched starts with all of listed, and loses each span that is stored unchanged.
-	unmatched := make(map[attest.Digest]*indexformat.Span, len(listed))
+	unmatched := make(map[attest.Digest]*indexrecord.Span, len(listed))
 	for _, s := range listed {
 		unmatched[spanKey(s)] = s
 	}
@@ -326,7 +326,7 @@ func compareSpans(ctx context.Context, tx pgx.Tx, record int64, listed []*indexf
 
 // upsertSpans inserts spans that start at the leaf entered. For a span that is already
 // listed, it updates only the relations and the file name.
-func upsertSpans(ctx context.Context, tx pgx.Tx, record, entered int64, spans []*indexformat.Span) error {
+func upsertSpans(ctx context.Context, tx pgx.Tx, record, entered int64, spans []*indexrecord.Span) error {
 	var keys, files, relations []attest.Digest
 	var components, names, versions, architectures, sources, sourceVersions, fileNames []string
 	for _, s := range spans {
@@ -375,8 +375,8 @@ func (w *Writer) IndexRecord(ctx context.Context, q bus.RecordRequest) (page bus
 	return page, wrap(fmt.Sprintf("reading the record of index %s of %s", q.Index.Index, q.Index.Suite), err)
 }
 
-func scanSpan(row pgx.CollectableRow) (indexformat.Span, error) {
-	var s indexformat.Span
+func scanSpan(row pgx.CollectableRow) (indexrecord.Span, error) {
+	var s indexrecord.Span
 	err := row.Scan(digest{&s.SHA256}, digest{&s.Relations}, &s.Component, &s.Name, &s.Version, &s.Architecture,
 		&s.Source, &s.SourceVersion, &s.FileName, &s.Entered, &s.Left, &s.Keep)
 	return s, err

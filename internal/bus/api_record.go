@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // The coordinators keep a record of the files that each repository index has listed over
-// time. The record consists of spans: an [indexformat.Span] is the range of signed versions
+// time. The record consists of spans: an [indexrecord.Span] is the range of signed versions
 // of the index that listed one file.
 //
 // These limits keep the messages of [RecordAPI] below [MaxRequest] and [MaxMessage], even
@@ -48,8 +48,8 @@ type RecordPage struct {
 	// is no record. Pages are consistent with each other only if they have the same value.
 	Through int64 `json:"through"`
 	// Spans is the page. On the wire, the field Entered is 0 in place of
-	// [indexformat.Unrecorded], a huge negative number that many JSON readers would round.
-	Spans []indexformat.Span `json:"spans,omitempty"`
+	// [indexrecord.Unrecorded], a huge negative number that many JSON readers would round.
+	Spans []indexrecord.Span `json:"spans,omitempty"`
 }
 
 // RecordAPI is the part of a [ListedAPI] that serves [Conn.IndexRecord].
@@ -93,7 +93,7 @@ func (q RecordRequest) check() *Error {
 // IndexRecord returns the spans that match q, in no particular order. They record the
 // packages that the index has listed, up to its last signed version. The query may have any
 // length.
-func (c *Conn) IndexRecord(ctx context.Context, q IndexRecordQuery) ([]indexformat.Span, error) {
+func (c *Conn) IndexRecord(ctx context.Context, q IndexRecordQuery) ([]indexrecord.Span, error) {
 	for range recordTries {
 		pages, err := c.readRecordPages(ctx, q)
 		if !errors.Is(err, errRecordChanged) {
@@ -151,14 +151,14 @@ func (c *Conn) fetchRecordPage(ctx context.Context, q RecordRequest) (RecordPage
 }
 
 // distinctSpans returns each span of pages once, although several requests may have
-// selected it. It also restores [indexformat.Unrecorded]; see [RecordPage].
-func distinctSpans(pages []RecordPage) []indexformat.Span {
-	var spans []indexformat.Span
-	seen := map[indexformat.Span]bool{}
+// selected it. It also restores [indexrecord.Unrecorded]; see [RecordPage].
+func distinctSpans(pages []RecordPage) []indexrecord.Span {
+	var spans []indexrecord.Span
+	seen := map[indexrecord.Span]bool{}
 	for _, page := range pages {
 		for _, s := range page.Spans {
 			if s.Entered == 0 {
-				s.Entered = indexformat.Unrecorded
+				s.Entered = indexrecord.Unrecorded
 			}
 			if !seen[s] {
 				seen[s] = true

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -22,16 +22,16 @@ type signingBetweenPages struct {
 
 func (c *signingBetweenPages) IndexRecord(_ context.Context, q bus.RecordRequest) (bus.RecordPage, *bus.Error) {
 	if c.pages.Add(1) == 1 {
-		return bus.RecordPage{Through: 1, Spans: slices.Repeat([]indexformat.Span{spanUntil(0)}, bus.MaxSpans)}, nil
+		return bus.RecordPage{Through: 1, Spans: slices.Repeat([]indexrecord.Span{spanUntil(0)}, bus.MaxSpans)}, nil
 	}
 	if q.Skip > 0 {
 		return bus.RecordPage{Through: 2}, nil
 	}
-	return bus.RecordPage{Through: 2, Spans: []indexformat.Span{spanUntil(2)}}, nil
+	return bus.RecordPage{Through: 2, Spans: []indexrecord.Span{spanUntil(2)}}, nil
 }
 
-func spanUntil(left int64) indexformat.Span {
-	s := indexformat.Span{Entered: 1, Left: left}
+func spanUntil(left int64) indexrecord.Span {
+	s := indexrecord.Span{Entered: 1, Left: left}
 	s.SHA256 = digestOf("file")
 	s.Relations = digestOf("relations")
 	return s
@@ -46,7 +46,7 @@ func TestARecordThatChangesBetweenPagesIsReadAgain(t *testing.T) {
 	p.RepeatUntil(deadline) // until the service is there
 	got, err := p.IndexRecord(ctx, anyRecord)
 	testkit.Check(t, err)
-	if want := []indexformat.Span{spanUntil(2)}; !slices.Equal(got, want) {
+	if want := []indexrecord.Span{spanUntil(2)}; !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/disk"
 )
 
 // The back-ends git and golang keep caches, which the rebuilder may delete when disk space
 // is short.
 var (
-	_ osfile.DiskCache = git{}
-	_ osfile.DiskCache = golang{}
+	_ disk.Cache = git{}
+	_ disk.Cache = golang{}
 )
 
 // CachedPaths returns the entries of the cache of downloaded dependencies, oldest first.

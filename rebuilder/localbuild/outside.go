@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/disk"
 )
 
 // outsidePrefix begins the names of work directories outside the cache.
@@ -40,7 +40,7 @@ func (m *machine) removeScratch() error {
 	for _, e := range entries {
 		dir, err := os.Readlink(filepath.Join(m.scratch, e.Name()))
 		if err == nil && strings.HasPrefix(filepath.Base(dir), outsidePrefix) && isOwnDirectory(dir) {
-			errs = append(errs, osfile.RemoveWorkDir(dir))
+			errs = append(errs, disk.RemoveWorkDir(dir))
 		}
 	}
 	return errors.Join(append(errs, os.RemoveAll(m.scratch))...)

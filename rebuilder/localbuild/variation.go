@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/reprosign/reprosign/internal/base/disk"
 	"github.com/reprosign/reprosign/internal/base/failure"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/rebuilder/backend"
@@ -51,7 +51,7 @@ func (j *job) runFirst(ctx context.Context, dir string) (backend.Report, *sandbo
 	if err != nil {
 		return report, nil, err
 	}
-	size, err := osfile.DiskUse(j.machine.work)
+	size, err := disk.Use(j.machine.work)
 	if err != nil {
 		return report, nil, err
 	}

@@ -25,10 +25,10 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/buildenv"
 	"github.com/reprosign/reprosign/attest/policy"
+	"github.com/reprosign/reprosign/internal/base/disk"
 	"github.com/reprosign/reprosign/internal/base/durable"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/fetch"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/service/metric"
 	"github.com/reprosign/reprosign/internal/source/archive/apt"
 	"github.com/reprosign/reprosign/rebuilder/sandbox"
@@ -387,7 +387,7 @@ func (s *Store) makeRoot(ctx context.Context, r *root, m rootMarker, fill func(d
 	if err != nil {
 		return err
 	}
-	dir, err := osfile.MakeWorkDir(filepath.Join(s.cfg.Dir, rootsDir), tempRootPrefix)
+	dir, err := disk.MakeWorkDir(filepath.Join(s.cfg.Dir, rootsDir), tempRootPrefix)
 	if err != nil {
 		return err
 	}

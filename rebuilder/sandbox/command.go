@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/disk"
 	"github.com/reprosign/reprosign/rebuilder/sandbox/bubblewrap"
 )
 
@@ -393,7 +393,7 @@ func (s *Slot) rootArgs(top string, spec Spec) ([]string, error) {
 // files belong to subordinate uids.
 func RemoveRoot(ctx context.Context, dir string) error {
 	if os.Geteuid() == 0 {
-		return osfile.RemoveWorkDir(dir)
+		return disk.RemoveWorkDir(dir)
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {

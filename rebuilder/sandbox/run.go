@@ -24,7 +24,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/disk"
 )
 
 // logGrace is how long the log may stay open after every process is dead. Only a process that escaped the sandbox can hold
@@ -102,7 +102,7 @@ func (s *Slot) Run(ctx context.Context, spec Spec) (Result, error) {
 	if !<-begun && !result.TimedOut {
 		return result, startFailure(spec, result.ExitCode, log.heard)
 	}
-	if used, err := osfile.DiskUse(spec.written()...); err != nil {
+	if used, err := disk.Use(spec.written()...); err != nil {
 		return result, fmt.Errorf("measuring what the build wrote: %w", err)
 	} else if used > spec.Limits.DiskBytes {
 		result.OverDisk = true
@@ -291,7 +291,7 @@ func watchDisk(ctx context.Context, dirs []string, limit int64, interval time.Du
 			}
 			began := time.Now()
 			// A tree that changes while it is walked is the normal case: what cannot be read now is counted at the end.
-			if used, _ := osfile.DiskUse(dirs...); used > limit {
+			if used, _ := disk.Use(dirs...); used > limit {
 				close(full)
 				return
 			}

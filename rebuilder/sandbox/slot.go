@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/disk"
 	"github.com/reprosign/reprosign/internal/base/durable"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // Slot is the place of one build: a directory of the host that no other build shares and, at levels uid and bwrap, a uid
@@ -64,7 +64,7 @@ func (b *Sandbox) Acquire(ctx context.Context) (*Slot, error) {
 // makeDirs gives the build's group passage through the slot's directory but no say over the names in it: a build must not
 // be able to put a symbolic link in the place of its output directory.
 func (s *Slot) makeDirs() error {
-	dir, err := osfile.MakeWorkDir(s.box.cfg.WorkDir, buildPrefix)
+	dir, err := disk.MakeWorkDir(s.box.cfg.WorkDir, buildPrefix)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (s *Slot) Level() attest.Isolation { return s.box.level }
 func (s *Slot) Close() error {
 	var errs []error
 	if s.dir != "" {
-		if err := osfile.RemoveWorkDir(s.dir); err != nil {
+		if err := disk.RemoveWorkDir(s.dir); err != nil {
 			errs = append(errs, fmt.Errorf("removing build directory: %w", err))
 		}
 		s.dir = ""
@@ -180,7 +180,7 @@ func removeAbandoned(ctx context.Context, cfg Config) error {
 		if err != nil {
 			continue // in use
 		}
-		errs = append(errs, endAbandoned(ctx, cfg.LockDir, dir), osfile.RemoveWorkDir(dir), lock.Close())
+		errs = append(errs, endAbandoned(ctx, cfg.LockDir, dir), disk.RemoveWorkDir(dir), lock.Close())
 	}
 	return errors.Join(errs...)
 }
@@ -355,7 +355,7 @@ func removeShared(uid uint32) error {
 		for _, e := range entries {
 			var stat unix.Stat_t
 			if name := filepath.Join(dir, e.Name()); unix.Lstat(name, &stat) == nil && stat.Uid == uid {
-				errs = append(errs, osfile.RemoveWorkDir(name))
+				errs = append(errs, disk.RemoveWorkDir(name))
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/internal/base/config"
+	"github.com/reprosign/reprosign/internal/base/disk"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/process"
@@ -109,7 +110,7 @@ func (i Installer) Leave(ctx context.Context, d Departure) error {
 		return failure.Advise(err, "nothing was deleted; run this command as root")
 	}
 	for _, path := range d.Paths {
-		if err := osfile.RemoveWorkDir(path); err != nil {
+		if err := disk.RemoveWorkDir(path); err != nil {
 			return failure.Advise(fmt.Errorf("deleting %s: %w", path, err), "run this command again, and it continues")
 		}
 	}

@@ -1,5 +1,5 @@
-// Package osfile inspects and reads files, manages the directories that builds write to, and
-// measures free disk space. To write a file, use package durable.
+// Package osfile provides small helpers for inspecting and reading files. To write a file,
+// use package durable.
 package osfile
 
 import (

@@ -3,7 +3,7 @@ package history
 import (
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // alignTargets adjusts a rollback so that the indexes of a repository offer the same
@@ -80,10 +80,10 @@ func (c *choice) catchUp(leader *choice, bad File) {
 	if target == nil || c.isAtOrAbove(leader, *target) {
 		return
 	}
-	for _, s := range c.findFollowers(target.ListedFile) {
+	for _, s := range c.findFollowers(target.File) {
 		for _, slot := range c.findOpenSlots(s) {
 			current := c.offerAfter(slot)
-			isHigher := current == nil || c.compare(s.ListedFile, current.ListedFile) > 0
+			isHigher := current == nil || c.compare(s.File, current.File) > 0
 			// If s is not below the bad version and leader never listed the bad release, s
 			// would become the last release of all indexes, and a repeated command would
 			// roll it back too.
@@ -100,9 +100,9 @@ func (c *choice) catchUp(leader *choice, bad File) {
 // indexes may have different version formats. It returns false if [choice.findTargetOf]
 // finds no release that this index will offer, or if leader never listed that release.
 func (c *choice) isAtOrAbove(leader *choice, target Span) bool {
-	ownTarget := c.findTargetOf(target.ListedFile)
-	return ownTarget != nil && slices.ContainsFunc(leader.releaseOf(ownTarget.ListedFile), func(s Span) bool {
-		return leader.CompareSources(s.ListedFile, target.ListedFile) >= 0
+	ownTarget := c.findTargetOf(target.File)
+	return ownTarget != nil && slices.ContainsFunc(leader.releaseOf(ownTarget.File), func(s Span) bool {
+		return leader.CompareSources(s.File, target.File) >= 0
 	})
 }
 
@@ -113,18 +113,18 @@ func (c *choice) isAtOrAbove(leader *choice, target Span) bool {
 func (c *choice) findTargetOf(f File) *Span {
 	var offers []Span
 	for _, slot := range sortedSlots(c.targets) {
-		if target := c.targets[slot]; target != nil && c.isSameSource(target.ListedFile, f) {
+		if target := c.targets[slot]; target != nil && c.isSameSource(target.File, f) {
 			offers = append(offers, *target)
 		}
 	}
 	// If the rollback sets no target for the source, the files that stay listed count.
 	if len(offers) == 0 {
-		offers = filter(c.Spans, func(s Span) bool { return s.IsListed() && !c.isBarred(s) && c.isSameSource(s.ListedFile, f) })
+		offers = filter(c.Spans, func(s Span) bool { return s.IsListed() && !c.isBarred(s) && c.isSameSource(s.File, f) })
 	}
 	if len(offers) == 0 || !all(offers, func(s Span) bool { return s.Component == offers[0].Component }) {
 		return nil
 	}
-	return new(slices.MaxFunc(offers, func(a, b Span) int { return c.CompareSources(a.ListedFile, b.ListedFile) }))
+	return new(slices.MaxFunc(offers, func(a, b Span) int { return c.CompareSources(a.File, b.File) }))
 }
 
 // findFollowers returns the followers of f, a file of another index: the files with which
@@ -136,7 +136,7 @@ func (c *choice) findTargetOf(f File) *Span {
 // Otherwise, if f belongs to a rebuilt release of which this index knows no file, it adds
 // that release to c.lacking, for the plan to report.
 func (c *choice) findFollowers(f File) []Span {
-	if !slices.ContainsFunc(c.Spans, func(s Span) bool { return c.isSameSource(s.ListedFile, f) && (s.IsListed() || c.isBarred(s)) }) {
+	if !slices.ContainsFunc(c.Spans, func(s Span) bool { return c.isSameSource(s.File, f) && (s.IsListed() || c.isBarred(s)) }) {
 		return nil
 	}
 	// A file that left and returned has several spans. Keep only its last.
@@ -157,7 +157,7 @@ func (c *choice) findOpenSlots(s Span) []Slot {
 	isNewPackage := len(c.byPackage[s.Name]) == 0
 	return filter(c.slotsOf(s), func(slot Slot) bool {
 		_, isAffected := c.targets[slot]
-		hasEnded := c.findLastDiscontinuation(slot) != indexformat.Unrecorded
+		hasEnded := c.findLastDiscontinuation(slot) != indexrecord.Unrecorded
 		// The slot is open if the package is new to this index, if the slot has an offer
 		// before or after the rollback, or if the rollback affects the slot and the
 		// publisher has never discontinued it.

@@ -83,7 +83,7 @@ func (j *jointChoice) addNamed(q Request) error {
 		isFound := false
 		for _, c := range withName {
 			if s := find(c.signed, q); s != nil {
-				j.addBad(indexFile{s.ListedFile, c})
+				j.addBad(indexFile{s.File, c})
 				isFound = true
 			}
 		}
@@ -91,7 +91,7 @@ func (j *jointChoice) addNamed(q Request) error {
 			return nil
 		}
 	}
-	return withName[0].refuse(q, ErrUnknownVersion, withName[0].signed.spansNamed(q.Name)[0].ListedFile)
+	return withName[0].refuse(q, ErrUnknownVersion, withName[0].signed.spansNamed(q.Name)[0].File)
 }
 
 // addLastRelease marks as bad the last release of q.Name. withName are the indexes that
@@ -102,12 +102,12 @@ func (j *jointChoice) addLastRelease(q Request, withName []*choice) error {
 	var candidates, uncertain []indexFile
 	for _, c := range withName {
 		last, isCertain := c.signed.findLastRelease(q.Name)
-		if err := c.checkUnambiguousOnHost(q, last.ListedFile); err != nil {
+		if err := c.checkUnambiguousOnHost(q, last.File); err != nil {
 			return err
 		}
-		candidates = append(candidates, indexFile{last.ListedFile, c})
+		candidates = append(candidates, indexFile{last.File, c})
 		if !isCertain {
-			uncertain = append(uncertain, indexFile{last.ListedFile, c})
+			uncertain = append(uncertain, indexFile{last.File, c})
 		}
 	}
 	bad, err := j.findLatest(q, candidates)
@@ -139,12 +139,12 @@ func (j *jointChoice) addReplaced(q Request, namedBad []indexFile) error {
 	for _, c := range j.choices {
 		files := []Span{wanted}
 		if c != own {
-			files = c.findFollowers(wanted.ListedFile)
+			files = c.findFollowers(wanted.File)
 		}
 		if last := c.findHigherOffer(files); last != nil {
-			replaced = append(replaced, indexFile{last.ListedFile, c})
+			replaced = append(replaced, indexFile{last.File, c})
 		} else if last, _ := c.signed.findLastRelease(q.Name); last != nil && c.Withdrawn[last.SHA256] == WithdrawnByAdmin {
-			rolledBack = append(rolledBack, indexFile{last.ListedFile, c})
+			rolledBack = append(rolledBack, indexFile{last.File, c})
 		}
 	}
 	// No index offers a higher version, so q makes no release bad.
@@ -173,7 +173,7 @@ func (j *jointChoice) addReplaced(q Request, namedBad []indexFile) error {
 func (c *choice) findHigherOffer(files []Span) *Span {
 	var higher []Span
 	for _, s := range files {
-		if last := c.findLastOfferFor(s); last != nil && c.compare(last.ListedFile, s.ListedFile) > 0 {
+		if last := c.findLastOfferFor(s); last != nil && c.compare(last.File, s.File) > 0 {
 			higher = append(higher, *last)
 		}
 	}
@@ -183,8 +183,8 @@ func (c *choice) findHigherOffer(files []Span) *Span {
 // checkNotNewer refuses q if wanted is newer than the last offer in its slots, and so would
 // be an upgrade.
 func (c *choice) checkNotNewer(q Request, wanted Span) error {
-	if last := c.findLastOfferFor(wanted); last != nil && c.compare(wanted.ListedFile, last.ListedFile) > 0 {
-		return c.refuse(q, ErrNotOlder, last.ListedFile)
+	if last := c.findLastOfferFor(wanted); last != nil && c.compare(wanted.File, last.File) > 0 {
+		return c.refuse(q, ErrNotOlder, last.File)
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (j *jointChoice) checkNotOvertaken(q Request, offers, namedBad []indexFile)
 	for _, offered := range offers {
 		overtakes := func(bad indexFile) bool {
 			if highestBad := offered.index.highest(offered.index.signed.releaseOf(bad.File)); highestBad != nil {
-				return offered.index.compare(offered.File, highestBad.ListedFile) > 0
+				return offered.index.compare(offered.File, highestBad.File) > 0
 			}
 			// This index never listed the bad release, so versions cannot be compared. If
 			// the order is unknown, assume that the offer is newer.

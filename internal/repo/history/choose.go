@@ -182,7 +182,7 @@ func (c *choice) isVoid(s Span) bool { return c.isBarred(s) || c.isUnserved[s.SH
 // files, and for listed withdrawn files of the sources that the rollback concerns, because
 // no index may go on listing them.
 func (c *choice) isRolledBack(s Span) bool {
-	return c.isBad[s.SHA256] || s.IsListed() && c.isBarred(s) && c.joint.concerns(s.ListedFile)
+	return c.isBad[s.SHA256] || s.IsListed() && c.isBarred(s) && c.joint.concerns(s.File)
 }
 
 // findTargets fills c.targets with the offers that the affected slots would have without
@@ -222,7 +222,7 @@ func (c *choice) countUndone() (files int) {
 // files of its release become the targets of their slots where [choice.mayFollow] allows
 // it, so that a machine gets the packages of one release.
 func (c *choice) prefer(wanted Span) {
-	for _, s := range c.releaseOf(wanted.ListedFile) {
+	for _, s := range c.releaseOf(wanted.File) {
 		s = c.lastSpanOf(s)
 		for _, slot := range c.slotsOf(s) {
 			if c.mayFollow(s, slot) {
@@ -257,7 +257,7 @@ func (c *choice) setTarget(slot Slot, s Span) {
 // hasOfferAfter reports whether the index offers any file with the package name or the
 // source of bad after the rollback.
 func (c *choice) hasOfferAfter(bad File) bool {
-	isRelated := func(s Span) bool { return s.Name == bad.Name || c.isSameSource(s.ListedFile, bad) }
+	isRelated := func(s Span) bool { return s.Name == bad.Name || c.isSameSource(s.File, bad) }
 	for _, target := range c.targets {
 		if target != nil && isRelated(*target) {
 			return true

@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -56,7 +57,7 @@ func (s story) history(t *testing.T) *history.History {
 			if _, isListed := listed[text]; !isListed {
 				listed[text] = len(h.Spans)
 				e := entryOf(text)
-				h.Spans = append(h.Spans, history.Span{ListedFile: indexformat.ListedFileOf(e), Component: indexformat.ComponentOf(e), Entered: number})
+				h.Spans = append(h.Spans, history.Span{File: indexrecord.FileOf(e), Component: indexrecord.ComponentOf(e), Entered: number})
 			}
 		}
 	}
@@ -71,7 +72,7 @@ func (s story) choose(t *testing.T) (*history.Plan, error) {
 	var requests []history.Request
 	for argument := range strings.FieldsSeq(cmp.Or(s.arguments, "app")) {
 		if strings.Contains(argument, "_") {
-			file := indexformat.ListedFileOf(entryOf(argument))
+			file := indexrecord.FileOf(entryOf(argument))
 			requests = append(requests, history.Request{Name: file.Name, File: &file})
 			continue
 		}
@@ -160,7 +161,7 @@ func TestARequestThatCannotBeMetIsRefusedWithItsReason(t *testing.T) {
 func TestAKeptVersionNeedsAPermissionOnlyIfAHigherGoodVersionWasListed(t *testing.T) {
 	t.Parallel()
 	for indexes, want := range map[string]int{"app_1 | app_1 app_3": 0, "app_1 app_2 | app_1 app_2 app_3 | app_1 app_3": 1} {
-		plan, err := story{indexes: indexes, keep: indexformat.KeepAll}.choose(t)
+		plan, err := story{indexes: indexes, keep: indexrecord.KeepAll}.choose(t)
 		testkit.Check(t, err)
 		if len(plan.Permitted) != want {
 			t.Errorf("%s: got %v, want %d files", indexes, plan.Permitted, want)
@@ -225,7 +226,7 @@ func TestAThiefCannotDiscontinueAPackageInAnIndexThatIsNeverServed(t *testing.T)
 		h.Host.Packages[entryOf(name).SHA256] = true
 	}
 	for _, name := range []string{"app_3", "doc_3"} {
-		h.Host.Served = append(h.Host.Served, indexformat.ListedFileOf(entryOf(name)))
+		h.Host.Served = append(h.Host.Served, indexrecord.FileOf(entryOf(name)))
 	}
 	plan, err := h.Choose(history.Request{Name: "app"})
 	testkit.Check(t, err)

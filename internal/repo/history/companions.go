@@ -21,15 +21,15 @@ func (r *record) findMismatches(changes []Change, listedAfter []Span) []Companio
 	for _, change := range filter(changes, func(c Change) bool { return c.Differs() && c.After != nil }) {
 		for _, companion := range r.releaseOf(*change.After) {
 			slot := Slot{companion.Name, companion.Component, change.Architecture}
-			isReported := slices.ContainsFunc(mismatches, func(p CompanionMismatch) bool { return p.Companion == companion.ListedFile })
+			isReported := slices.ContainsFunc(mismatches, func(p CompanionMismatch) bool { return p.Companion == companion.File })
 			if isReported || companion.Name == change.Package || !r.fits(companion, slot) {
 				continue
 			}
 			switch instead := r.highest(filter(listedAfter, func(s Span) bool { return r.fits(s, slot) })); {
 			case instead == nil:
-				mismatches = append(mismatches, CompanionMismatch{*change.After, companion.ListedFile, nil})
-			case r.compare(instead.ListedFile, companion.ListedFile) != 0:
-				mismatches = append(mismatches, CompanionMismatch{*change.After, companion.ListedFile, &instead.ListedFile})
+				mismatches = append(mismatches, CompanionMismatch{*change.After, companion.File, nil})
+			case r.compare(instead.File, companion.File) != 0:
+				mismatches = append(mismatches, CompanionMismatch{*change.After, companion.File, &instead.File})
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // Difference is the comparison of an index with the previous index. [Between] creates it.
@@ -35,10 +36,10 @@ func changedPackages(before, after []repoindex.Entry) map[string]bool {
 	markMissing := func(entries, others []repoindex.Entry) {
 		isListed := make(map[listing]bool, len(others))
 		for _, e := range others {
-			isListed[listing{e.SHA256, indexformat.ComponentOf(e)}] = true
+			isListed[listing{e.SHA256, indexrecord.ComponentOf(e)}] = true
 		}
 		for _, e := range entries {
-			if !isListed[listing{e.SHA256, indexformat.ComponentOf(e)}] {
+			if !isListed[listing{e.SHA256, indexrecord.ComponentOf(e)}] {
 				changed[e.Name] = true
 			}
 		}
@@ -87,7 +88,7 @@ func (d Difference) Updates() []Update {
 // fileIn is [record.offerIn] for a caller that needs only the file.
 func (r *record) fileIn(slot Slot) *File {
 	if offered := r.offerIn(slot); offered != nil {
-		return &offered.ListedFile
+		return &offered.File
 	}
 	return nil
 }
@@ -112,8 +113,8 @@ func (d Difference) Outranked() []Rival {
 	for _, s := range d.entered() {
 		// A file for all architectures that loses in its own slot loses in every slot.
 		chosen := d.after.offerIn(Slot{s.Name, s.Component, s.Architecture})
-		if d.before.hasEverListed(chosen.ListedFile) && !d.entersWithOtherVersion(s) {
-			rivals = append(rivals, Rival{s.ListedFile, chosen.ListedFile})
+		if d.before.hasEverListed(chosen.File) && !d.entersWithOtherVersion(s) {
+			rivals = append(rivals, Rival{s.File, chosen.File})
 		}
 	}
 	return rivals
@@ -123,7 +124,7 @@ func (d Difference) Outranked() []Rival {
 // package of s for some of the same machines.
 func (d Difference) entersWithOtherVersion(s Span) bool {
 	return slices.ContainsFunc(d.after.byPackage[s.Name], func(other Span) bool {
-		return !d.before.hasEverListed(other.ListedFile) && other.Version != s.Version && d.after.Format.ShareClients(s.Architecture, other.Architecture)
+		return !d.before.hasEverListed(other.File) && other.Version != s.Version && d.after.Format.ShareClients(s.Architecture, other.Architecture)
 	})
 }
 
@@ -135,9 +136,9 @@ func (d Difference) SameVersions() []Rival {
 	var rivals []Rival
 	for _, s := range d.entered() {
 		for _, old := range d.before.byPackage[s.Name] {
-			isReplaced := !d.after.hasEverListed(old.ListedFile) && d.after.Format.ShareClients(s.Architecture, old.Architecture)
-			if isReplaced && d.after.compare(s.ListedFile, old.ListedFile) == 0 {
-				rivals = append(rivals, Rival{s.ListedFile, old.ListedFile})
+			isReplaced := !d.after.hasEverListed(old.File) && d.after.Format.ShareClients(s.Architecture, old.Architecture)
+			if isReplaced && d.after.compare(s.File, old.File) == 0 {
+				rivals = append(rivals, Rival{s.File, old.File})
 			}
 		}
 	}
@@ -146,5 +147,5 @@ func (d Difference) SameVersions() []Rival {
 
 // entered returns the spans of the files that only the later index lists.
 func (d Difference) entered() []Span {
-	return filter(d.after.Spans, func(s Span) bool { return !d.before.hasEverListed(s.ListedFile) })
+	return filter(d.after.Spans, func(s Span) bool { return !d.before.hasEverListed(s.File) })
 }

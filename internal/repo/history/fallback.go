@@ -21,7 +21,7 @@ func (c *choice) findFallbacks(offers []Change, listedAfter []Span) []Fallback {
 	for _, change := range offers {
 		installed := c.findPreferred(change.Slot, listedAfter)
 		if installed != nil && installed.Architecture != change.Architecture {
-			fallbacks = append(fallbacks, Fallback{change, installed.ListedFile})
+			fallbacks = append(fallbacks, Fallback{change, installed.File})
 		}
 	}
 	return fallbacks
@@ -55,7 +55,7 @@ func (c *choice) findPreferred(slot Slot, spans []Span) *Span {
 func (c *choice) findPermittedFallbacks(fallbacks []Fallback, listedAfter []Span) []Span {
 	return filter(listedAfter, func(s Span) bool {
 		return slices.ContainsFunc(fallbacks, func(f Fallback) bool {
-			holdsBack := func(other Span) bool { return c.compare(other.ListedFile, f.File) > 0 && !c.isDropped(other) }
+			holdsBack := func(other Span) bool { return c.compare(other.File, f.File) > 0 && !c.isDropped(other) }
 			return f.File.SHA256 == s.SHA256 && slices.ContainsFunc(c.signed.spansIn(f.Slot), holdsBack)
 		})
 	})

@@ -29,14 +29,15 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
-// Histories and plans consist of these types from package indexformat.
+// Histories and plans consist of these types from package indexrecord.
 type (
 	// File is a package file as an index lists it.
-	File = indexformat.ListedFile
+	File = indexrecord.File
 	// Span is a period during which an index listed a file.
-	Span = indexformat.Span
+	Span = indexrecord.Span
 )
 
 // Release identifies a release by the source and the version that the rebuilders built. For

@@ -7,6 +7,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -16,7 +17,7 @@ func rpmHistory(entries string) *history.History {
 	for text := range strings.FieldsSeq(entries) {
 		e := entryOf(text)
 		e.SourceVersion = e.Version[strings.Index(e.Version, ":")+1:]
-		h.Spans = append(h.Spans, history.Span{ListedFile: indexformat.ListedFileOf(e)})
+		h.Spans = append(h.Spans, history.Span{File: indexrecord.FileOf(e)})
 	}
 	return h
 }
@@ -30,7 +31,7 @@ func TestTheVersionOfASourceHasTheEpochOfItsPackages(t *testing.T) {
 		"app_1-1 app_2:3-1":                "1-1",
 	} {
 		h := rpmHistory(entries)
-		if got := h.SourceVersionOf(h.Spans[0].ListedFile); got != want {
+		if got := h.SourceVersionOf(h.Spans[0].File); got != want {
 			t.Errorf("the first of %s has the source version %s, want %s", entries, got, want)
 		}
 	}
@@ -39,7 +40,7 @@ func TestTheVersionOfASourceHasTheEpochOfItsPackages(t *testing.T) {
 func TestASourceWithAHigherEpochIsHigher(t *testing.T) {
 	t.Parallel()
 	h := rpmHistory("app_9-1 app_1:2-1")
-	if h.CompareSources(h.Spans[0].ListedFile, h.Spans[1].ListedFile) >= 0 {
+	if h.CompareSources(h.Spans[0].File, h.Spans[1].File) >= 0 {
 		t.Error("9-1 is not below 1:2-1")
 	}
 }

@@ -79,7 +79,7 @@ func (r *record) findUnserved() map[attest.Digest]bool {
 // that machines choose now.
 func (r *record) isAboveOffer(s Span) bool {
 	offered := r.offerIn(Slot{s.Name, s.Component, s.Architecture})
-	return offered != nil && r.compare(s.ListedFile, offered.ListedFile) > 0
+	return offered != nil && r.compare(s.File, offered.File) > 0
 }
 
 // isMissingOnHost reports whether the host has no trace of the release of s, although it
@@ -89,12 +89,12 @@ func (r *record) isAboveOffer(s Span) bool {
 func (r *record) isMissingOnHost(s Span) bool {
 	_, hasEvidence := r.Releases[s.SHA256] // a file that was never rebuilt has no evidence
 	hasTrace := func(other Span) bool {
-		return r.Host.holds(other.ListedFile) || hasEvidence && r.Host.Evidence[other.SHA256]
+		return r.Host.holds(other.File) || hasEvidence && r.Host.Evidence[other.SHA256]
 	}
 	isOlderWithTrace := func(other Span) bool {
-		return other.Architecture == s.Architecture && r.compare(other.ListedFile, s.ListedFile) < 0 && hasTrace(other)
+		return other.Architecture == s.Architecture && r.compare(other.File, s.File) < 0 && hasTrace(other)
 	}
-	return slices.ContainsFunc(r.byPackage[s.Name], isOlderWithTrace) && !slices.ContainsFunc(r.releaseOf(s.ListedFile), hasTrace)
+	return slices.ContainsFunc(r.byPackage[s.Name], isOlderWithTrace) && !slices.ContainsFunc(r.releaseOf(s.File), hasTrace)
 }
 
 // servedIn returns the file that clients get now in slot (one package on one architecture),
@@ -133,7 +133,7 @@ func (c *choice) checkUnambiguousOnHost(q Request, candidate File) error {
 	if served == nil {
 		return nil
 	}
-	return c.refuseBetween(q, ErrNotServed, candidate, served.ListedFile)
+	return c.refuseBetween(q, ErrNotServed, candidate, served.File)
 }
 
 // checkNotAfterRollback refuses q if candidate has replaced a lower version that an admin
@@ -145,10 +145,10 @@ func (c *choice) checkNotAfterRollback(q Request, candidate File) error {
 	// Find a lower version that an admin has withdrawn, and that left no earlier than
 	// candidate first entered the index, or is still listed.
 	replaced := c.highest(filter(c.signed.byPackage[candidate.Name], func(s Span) bool {
-		return c.Withdrawn[s.SHA256] == WithdrawnByAdmin && c.compare(s.ListedFile, candidate) < 0 && s.End() >= entered
+		return c.Withdrawn[s.SHA256] == WithdrawnByAdmin && c.compare(s.File, candidate) < 0 && s.End() >= entered
 	}))
 	if !isRecorded || replaced == nil {
 		return nil
 	}
-	return c.refuseBetween(q, ErrMayBeFix, candidate, replaced.ListedFile)
+	return c.refuseBetween(q, ErrMayBeFix, candidate, replaced.File)
 }

@@ -3,6 +3,7 @@ package history
 import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // SpansOf returns the history of an index of which only the current entries are known. Each
@@ -11,7 +12,7 @@ import (
 func SpansOf(listed []repoindex.Entry) []Span {
 	spans := make([]Span, len(listed))
 	for i, e := range listed {
-		spans[i] = Span{ListedFile: indexformat.ListedFileOf(e), Component: indexformat.ComponentOf(e), Entered: indexformat.Unrecorded}
+		spans[i] = Span{File: indexrecord.FileOf(e), Component: indexrecord.ComponentOf(e), Entered: indexrecord.Unrecorded}
 	}
 	return spans
 }
@@ -30,7 +31,7 @@ func (p *Plan) CompareWith(format *indexformat.Format, listed []repoindex.Entry)
 			change.Component = r.spanFor(*planned.After).Component
 		}
 		if offered := r.offerIn(change.Slot); offered != nil {
-			change.Before = &offered.ListedFile
+			change.Before = &offered.File
 		}
 		if change.Differs() {
 			differing = append(differing, change)

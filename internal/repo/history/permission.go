@@ -20,7 +20,7 @@ func (c *choice) findPermitted(returning, listedAfter []Span) []Span {
 	isInLastSigned := digestsOf(lastSigned)
 	leaving := filter(lastSigned, func(s Span) bool { return !stays[s.SHA256] })
 	return filter(listedAfter, func(s Span) bool {
-		isHigherAndGone := func(other Span) bool { return !stays[other.SHA256] && c.compare(other.ListedFile, s.ListedFile) > 0 }
+		isHigherAndGone := func(other Span) bool { return !stays[other.SHA256] && c.compare(other.File, s.File) > 0 }
 		// isBelowEarlier is true if a signed index has listed a higher version that the
 		// next index lacks.
 		isBelowEarlier := slices.ContainsFunc(c.signed.byPackage[s.Name], isHigherAndGone)
@@ -32,7 +32,7 @@ func (c *choice) findPermitted(returning, listedAfter []Span) []Span {
 			return isBelowEarlier && c.isHighestOfItsKind(s, listedAfter)
 		// The index has never listed the file, and offers it to match another index of the
 		// repository. This may be a plain upgrade.
-		case c.followers[s.SHA256] && !c.signed.hasEverListed(s.ListedFile):
+		case c.followers[s.SHA256] && !c.signed.hasEverListed(s.File):
 			return isBelowEarlier
 		}
 		// Any other returning file needs a permission.
@@ -45,7 +45,7 @@ func (c *choice) findPermitted(returning, listedAfter []Span) []Span {
 func (c *choice) isHighestOfItsKind(s Span, spans []Span) bool {
 	return !slices.ContainsFunc(spans, func(other Span) bool {
 		isSameKind := other.Name == s.Name && other.Component == s.Component && other.Architecture == s.Architecture
-		return isSameKind && c.compare(other.ListedFile, s.ListedFile) > 0
+		return isSameKind && c.compare(other.File, s.File) > 0
 	})
 }
 
@@ -57,7 +57,7 @@ func (c *choice) isHighestOfItsKind(s Span, spans []Span) bool {
 // For example, suppose that the index lists 1.0, 1.1 and the bad 1.2. Going back to 1.1
 // needs no permission. Going back to 1.0 does, because 1.1 leaves without being withdrawn.
 func (c *choice) isExposedBelowFloor(s Span, leaving, listedAfter []Span) bool {
-	isHigher := func(other Span) bool { return other.Name == s.Name && c.compare(other.ListedFile, s.ListedFile) > 0 }
+	isHigher := func(other Span) bool { return other.Name == s.Name && c.compare(other.File, s.File) > 0 }
 	// isHiddenFor reports whether a version higher than s stays listed for architecture.
 	isHiddenFor := func(architecture string) bool {
 		return slices.ContainsFunc(listedAfter, func(other Span) bool {
@@ -106,7 +106,7 @@ func (h *History) Permission(p *Plan, permitted []File) attest.Rollback {
 	// itself an entry: under Beside if it stays listed, and otherwise under Replaces.
 	stays := digestsOf(p.after)
 	for _, s := range h.Spans {
-		isLower := func(f File) bool { return f.Name == s.Name && h.compare(f, s.ListedFile) < 0 }
+		isLower := func(f File) bool { return f.Name == s.Name && h.compare(f, s.File) < 0 }
 		switch {
 		case isEntry[s.SHA256] || !slices.ContainsFunc(permitted, isLower):
 		case stays[s.SHA256]:

@@ -97,7 +97,7 @@ func (c *choice) plan() *Plan {
 func (c *choice) hidesTarget(s Span) bool {
 	return slices.ContainsFunc(c.slotsOf(s), func(slot Slot) bool {
 		target := c.targets[slot]
-		return target != nil && c.compare(s.ListedFile, target.ListedFile) > 0
+		return target != nil && c.compare(s.File, target.File) > 0
 	})
 }
 
@@ -114,7 +114,7 @@ func (c *choice) compareOffers(moved, listedAfter []Span) []Change {
 	// where the served files may differ from the last signed index, and if there are no
 	// targets, so that the plan still shows what is offered.
 	if c.Host != nil || len(c.targets) == 0 {
-		moved = append(moved, filter(listedAfter, func(s Span) bool { return c.joint.concerns(s.ListedFile) })...)
+		moved = append(moved, filter(listedAfter, func(s Span) bool { return c.joint.concerns(s.File) })...)
 	}
 	for _, s := range moved {
 		for _, slot := range c.slotsOf(s) {
@@ -125,10 +125,10 @@ func (c *choice) compareOffers(moved, listedAfter []Span) []Change {
 	for _, slot := range sortedSlots(slots) {
 		change := Change{Slot: slot}
 		if before := c.servedIn(slot); before != nil {
-			change.Before = &before.ListedFile
+			change.Before = &before.File
 		}
 		if next := c.highest(filter(listedAfter, func(s Span) bool { return c.fits(s, slot) })); next != nil {
-			change.After = &next.ListedFile
+			change.After = &next.File
 		}
 		changes = append(changes, change)
 	}
@@ -139,7 +139,7 @@ func (c *choice) compareOffers(moved, listedAfter []Span) []Change {
 func filesOf(spans []Span) []File {
 	var files []File
 	for _, s := range spans {
-		files = append(files, s.ListedFile)
+		files = append(files, s.File)
 	}
 	slices.SortFunc(files, func(a, b File) int {
 		return cmp.Or(cmp.Compare(a.FileName, b.FileName), compareDigests(a.SHA256, b.SHA256))

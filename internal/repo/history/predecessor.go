@@ -3,7 +3,7 @@ package history
 import (
 	"slices"
 
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // findPredecessor returns the target of a rollback for slot (one package on one
@@ -27,11 +27,11 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 	// Go through the void files from the highest version down. Undoing a publication may
 	// bring back a better file, which then hides the lower void files.
 	void := filter(c.spansIn(slot), c.isVoid)
-	slices.SortFunc(void, func(a, b Span) int { return c.compare(b.ListedFile, a.ListedFile) })
+	slices.SortFunc(void, func(a, b Span) int { return c.compare(b.File, a.File) })
 	best := c.findBest(slot)
 	reachesBeforeRecord := false
 	for _, s := range void {
-		isHidden := best != nil && c.compare(s.ListedFile, best.ListedFile) <= 0
+		isHidden := best != nil && c.compare(s.File, best.File) <= 0
 		// Leave a publication alone if its file is no higher than the best file and is not
 		// itself rolled back, or if the file had left by the time the slot was last
 		// discontinued.
@@ -40,13 +40,13 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 		}
 		c.undoArrival(s)
 		best = c.findBest(slot)
-		reachesBeforeRecord = reachesBeforeRecord || s.Entered == indexformat.Unrecorded
+		reachesBeforeRecord = reachesBeforeRecord || s.Entered == indexrecord.Unrecorded
 	}
 	if best != nil && best.Left < 0 {
 		// A negative Left means that the file left before the recorded history begins. It
 		// is then unknown when its successor entered the index, so only the file's own
 		// departure identifies the publication to undo.
-		c.undo(best.Left, best.ListedFile)
+		c.undo(best.Left, best.File)
 	}
 	c.unrecorded[slot] = reachesBeforeRecord && c.mayHaveOlderRival(best, slot)
 	return best
@@ -68,10 +68,10 @@ func (c *choice) findBest(slot Slot) *Span {
 }
 
 // findLastDiscontinuation returns the number of the last index in which the publisher
-// emptied slot on purpose, or [indexformat.Unrecorded] if there is none. A file that had
+// emptied slot on purpose, or [indexrecord.Unrecorded] if there is none. A file that had
 // left by then does not return.
 func (c *choice) findLastDiscontinuation(slot Slot) int64 {
-	var last int64 = indexformat.Unrecorded
+	var last int64 = indexrecord.Unrecorded
 	for _, s := range c.spansIn(slot) {
 		// hasLeftEmpty is true if the index that dropped s listed nothing in slot.
 		hasLeftEmpty := !s.IsListed() && len(c.listedIn(slot, s.Left)) == 0
@@ -90,12 +90,12 @@ func (c *choice) findLastDiscontinuation(slot Slot) int64 {
 // and 1.1 again, undoing the second arrival of 1.1 undoes the publication of 1.2.
 func (c *choice) undoArrival(s Span) {
 	if !c.cameByRollback(s) {
-		c.undo(s.Entered, s.ListedFile)
+		c.undo(s.Entered, s.File)
 		return
 	}
 	for _, void := range filter(c.Spans, c.isVoid) {
-		if void.Left == s.Entered && c.isSameSource(s.ListedFile, void.ListedFile) {
-			c.undo(c.firstListed[void.SHA256], void.ListedFile)
+		if void.Left == s.Entered && c.isSameSource(s.File, void.File) {
+			c.undo(c.firstListed[void.SHA256], void.File)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func (c *choice) undoArrival(s Span) {
 // and returned in an index that took out a higher version of the same source.
 func (c *choice) cameByRollback(s Span) bool {
 	return s.Entered != c.firstListed[s.SHA256] && slices.ContainsFunc(c.Spans, func(other Span) bool {
-		return other.Left == s.Entered && c.isSameSource(s.ListedFile, other.ListedFile) && c.compare(other.ListedFile, s.ListedFile) > 0
+		return other.Left == s.Entered && c.isSameSource(s.File, other.File) && c.compare(other.File, s.File) > 0
 	})
 }
 
@@ -139,7 +139,7 @@ func (c *choice) wouldBePushedOut(s Span, slot Slot) bool {
 	isGood := func(newer Span) bool { return !c.isVoid(newer) && (newer.IsListed() || !c.wasPassedOver(newer, slot)) }
 	return slices.ContainsFunc(c.spansIn(slot), func(other Span) bool {
 		// Test s as if it had left together with other.
-		leavingThen := Span{ListedFile: s.ListedFile, Left: other.Left, Keep: other.Keep}
+		leavingThen := Span{File: s.File, Left: other.Left, Keep: other.Keep}
 		return !other.IsListed() && other.Left >= s.Left && c.wasPushedOut(leavingThen, slot, isGood)
 	})
 }
@@ -148,7 +148,7 @@ func (c *choice) wouldBePushedOut(s Span, slot Slot) bool {
 // index, or later. s must not be listed now.
 func (c *choice) wasPassedOver(s Span, slot Slot) bool {
 	return slices.ContainsFunc(c.spansIn(slot), func(other Span) bool {
-		return other.Entered >= s.Left && c.compare(c.highest(c.listedIn(slot, other.Entered)).ListedFile, s.ListedFile) < 0
+		return other.Entered >= s.Left && c.compare(c.highest(c.listedIn(slot, other.Entered)).File, s.File) < 0
 	})
 }
 
@@ -156,7 +156,7 @@ func (c *choice) wasPassedOver(s Span, slot Slot) bool {
 // slot. It returns true if nothing is rolled back there.
 func (c *choice) isBelowBad(s Span, slot Slot) bool {
 	bad := c.highest(filter(c.spansIn(slot), c.isRolledBack))
-	return bad == nil || c.compare(s.ListedFile, bad.ListedFile) < 0
+	return bad == nil || c.compare(s.File, bad.File) < 0
 }
 
 // wasDiscontinued reports whether the publisher removed s, the last offer of a slot, in
@@ -164,7 +164,7 @@ func (c *choice) isBelowBad(s Span, slot Slot) bool {
 func (c *choice) wasDiscontinued(s Span) bool {
 	// The removal does not count if the rollback undoes it, if s was never served, or if
 	// the host still has the file.
-	if c.isDepartureUndone(s) || c.isUnserved[s.SHA256] || c.Host.holds(s.ListedFile) {
+	if c.isDepartureUndone(s) || c.isUnserved[s.SHA256] || c.Host.holds(s.File) {
 		return false
 	}
 	if !c.isVoid(s) {
@@ -174,8 +174,8 @@ func (c *choice) wasDiscontinued(s Span) bool {
 	// merely taken out in a hurry. So the removal of a void file counts only if another
 	// file of its release stayed, or if the same index added a new file of its source.
 	return slices.ContainsFunc(c.Spans, func(other Span) bool {
-		hasStayed := other.IsListedIn(s.Left) && c.isSameRelease(s.ListedFile, other.ListedFile)
-		hasCome := c.firstListed[other.SHA256] == s.Left && c.isSameSource(s.ListedFile, other.ListedFile)
+		hasStayed := other.IsListedIn(s.Left) && c.isSameRelease(s.File, other.File)
+		hasCome := c.firstListed[other.SHA256] == s.Left && c.isSameSource(s.File, other.File)
 		return hasStayed || hasCome
 	})
 }
@@ -192,7 +192,7 @@ func (c *choice) undo(index int64, f File) {
 // the rollback undoes. For example, a library leaves the index when a bad release renames
 // it.
 func (c *choice) isDepartureUndone(s Span) bool {
-	return slices.ContainsFunc(c.undone[s.Left], func(f File) bool { return c.isSameSource(f, s.ListedFile) })
+	return slices.ContainsFunc(c.undone[s.Left], func(f File) bool { return c.isSameSource(f, s.File) })
 }
 
 // mayHaveOlderRival reports whether a better target for slot than best, which may be nil,
@@ -207,7 +207,7 @@ func (c *choice) mayHaveOlderRival(best *Span, slot Slot) bool {
 	}
 	// best was listed when the history began: it entered earlier, and either left later or
 	// is still listed (Left is zero).
-	wasListedAtFirst := best.Entered == indexformat.Unrecorded && best.Left >= 0
+	wasListedAtFirst := best.Entered == indexrecord.Unrecorded && best.Left >= 0
 	// best fits slot, so the second condition means that best is architecture-independent,
 	// while slot is for one architecture.
 	return wasListedAtFirst && !c.Format.ServesAllOf(slot.Architecture, best.Architecture)

@@ -44,7 +44,7 @@ func (c *choice) findReasons(changes []Change) []Reason {
 	for _, change := range filter(changes, Change.Differs) {
 		for _, s := range c.findSkipped(change) {
 			cause := c.whySkipped(s, change.Slot)
-			add(s.ListedFile, cause)
+			add(s.File, cause)
 			if cause == HasEnded {
 				break // The same goes for all older versions.
 			}
@@ -65,8 +65,8 @@ func (c *choice) findSkipped(change Change) []Span {
 	spans := c.spansIn(change.Slot)
 	top := c.highest(filter(spans, func(s Span) bool { return s.IsListed() || c.isBad[s.SHA256] }))
 	skipped := filter(spans, func(s Span) bool {
-		isAboveTarget := change.After == nil || c.compare(s.ListedFile, *change.After) > 0
-		return top != nil && c.compare(s.ListedFile, top.ListedFile) <= 0 && isAboveTarget && !c.isBad[s.SHA256] && s == c.lastSpanOf(s)
+		isAboveTarget := change.After == nil || c.compare(s.File, *change.After) > 0
+		return top != nil && c.compare(s.File, top.File) <= 0 && isAboveTarget && !c.isBad[s.SHA256] && s == c.lastSpanOf(s)
 	})
 	slices.SortFunc(skipped, func(a, b Span) int { return c.compareSpans(b, a) })
 	return skipped
@@ -80,7 +80,7 @@ func (c *choice) whySkipped(s Span, slot Slot) Cause {
 	case c.Withdrawn[s.SHA256] != NotWithdrawn:
 		return IsWithdrawn
 	// The user has passed a file of this source as the version to go back to.
-	case len(c.joint.ofSource(c.joint.wanted, s.ListedFile)) > 0:
+	case len(c.joint.ofSource(c.joint.wanted, s.File)) > 0:
 		return IsAboveWanted
 	case !s.IsListed() && c.wasPassedOver(s, slot):
 		return WasPassedOver

@@ -74,14 +74,14 @@ func (r repository) history(format policy.IndexFormat) *history.History {
 // recordIndex adds the index with a number to the record.
 func recordIndex(spans []history.Span, number int64, keep int, listed []history.File) []history.Span {
 	for i, s := range spans {
-		if s.IsListed() && !slices.Contains(listed, s.ListedFile) {
+		if s.IsListed() && !slices.Contains(listed, s.File) {
 			spans[i].Left = number
 			spans[i].Keep = keep
 		}
 	}
 	for _, f := range listed {
-		if !slices.ContainsFunc(spans, func(s history.Span) bool { return s.IsListed() && s.ListedFile == f }) {
-			spans = append(spans, history.Span{ListedFile: f, Entered: number})
+		if !slices.ContainsFunc(spans, func(s history.Span) bool { return s.IsListed() && s.File == f }) {
+			spans = append(spans, history.Span{File: f, Entered: number})
 		}
 	}
 	return spans

@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // Request is one argument of the rollback command. It names either a bad release, which is
@@ -70,7 +70,7 @@ func (r *record) spansNamed(name string) []Span {
 		return slices.Contains([]string{s.Name, s.Source, r.Releases[s.SHA256].Source}, name)
 	})
 	slices.SortFunc(named, func(a, b Span) int {
-		return cmp.Or(cmp.Compare(b.Entered, a.Entered), r.compare(b.ListedFile, a.ListedFile), cmp.Compare(a.Name, b.Name), cmp.Compare(a.FileName, b.FileName))
+		return cmp.Or(cmp.Compare(b.Entered, a.Entered), r.compare(b.File, a.File), cmp.Compare(a.Name, b.Name), cmp.Compare(a.FileName, b.FileName))
 	})
 	return named
 }
@@ -92,7 +92,7 @@ func (r *record) findLastRelease(name string) (last *Span, isCertain bool) {
 		return &named[0], false
 	}
 	last = &named[i]
-	return last, last.Entered != indexformat.Unrecorded || r.Withdrawn[last.SHA256] != NotWithdrawn
+	return last, last.Entered != indexrecord.Unrecorded || r.Withdrawn[last.SHA256] != NotWithdrawn
 }
 
 // findVersion returns a file with the name and the version of q, or nil. q.Version may be
@@ -117,7 +117,7 @@ func (r *record) findUpstreamVersion(q Request) *Span {
 		_, upstream, revision := packaging.SplitVersion(s.Version)
 		return upstream == q.Version && (revision == "" || unicode.IsDigit(rune(revision[0])))
 	})
-	if len(found) == 0 || !all(found, func(s Span) bool { return r.isSameRelease(s.ListedFile, found[0].ListedFile) }) {
+	if len(found) == 0 || !all(found, func(s Span) bool { return r.isSameRelease(s.File, found[0].File) }) {
 		return nil
 	}
 	return &found[0]
@@ -132,7 +132,7 @@ func (r *record) findUpstreamVersion(q Request) *Span {
 //     rollback.
 func (r *record) beginsRelease(s Span, spans []Span) bool {
 	for _, other := range spans {
-		if !r.isSameRelease(s.ListedFile, other.ListedFile) {
+		if !r.isSameRelease(s.File, other.File) {
 			continue
 		}
 		if other.Entered < s.Entered || other.Entered == s.Entered && r.lowersOffer(other) {
@@ -152,7 +152,7 @@ func (r *record) findSlotsTakenBy(s Span) []Slot {
 func (r *record) lowersOffer(s Span) bool {
 	return slices.ContainsFunc(r.findSlotsTakenBy(s), func(slot Slot) bool {
 		before := r.lastOfferBefore(slot, s.Entered)
-		return before != nil && r.compare(s.ListedFile, before.ListedFile) < 0
+		return before != nil && r.compare(s.File, before.File) < 0
 	})
 }
 
@@ -164,7 +164,7 @@ func (r *record) spanFor(f File) Span {
 		return *r.highest(own)
 	}
 	// A Left other than zero makes the span count as not listed.
-	s := Span{ListedFile: f, Entered: indexformat.Unrecorded, Left: indexformat.Unrecorded}
+	s := Span{File: f, Entered: indexrecord.Unrecorded, Left: indexrecord.Unrecorded}
 	if len(spans) > 0 {
 		s.Component = slices.MaxFunc(spans, func(a, b Span) int { return cmp.Compare(a.End(), b.End()) }).Component
 	}
@@ -193,7 +193,7 @@ func (c *choice) checkWanted(q Request, requests []Request) error {
 	}
 	for _, s := range c.byPackage[f.Name] {
 		if s.IsListed() && s.FileName == f.FileName && s.SHA256 != f.SHA256 {
-			return c.refuse(q, ErrOtherContent, s.ListedFile)
+			return c.refuse(q, ErrOtherContent, s.File)
 		}
 	}
 	for _, other := range requests {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/retention"
 )
 
@@ -93,7 +93,7 @@ func (r *record) highest(spans []Span) *Span {
 
 // compareSpans orders spans by version, then by their end, and then by file name.
 func (r *record) compareSpans(a, b Span) int {
-	return cmp.Or(r.compare(a.ListedFile, b.ListedFile), cmp.Compare(a.End(), b.End()), cmp.Compare(a.FileName, b.FileName))
+	return cmp.Or(r.compare(a.File, b.File), cmp.Compare(a.End(), b.End()), cmp.Compare(a.FileName, b.FileName))
 }
 
 // offerIn returns the highest file that is currently listed in slot, or nil.
@@ -108,7 +108,7 @@ func (r *record) lastOfferBefore(slot Slot, index int64) *Span {
 	earlier := filter(r.spansIn(slot), func(s Span) bool { return s.Entered < index })
 	// Find the point up to which the slot last had files, and choose among the files that
 	// were listed until then.
-	var until int64 = indexformat.Unrecorded
+	var until int64 = indexrecord.Unrecorded
 	for _, s := range earlier {
 		until = max(until, min(s.End(), index))
 	}
@@ -132,7 +132,7 @@ func (r *record) lastSpanOf(s Span) Span {
 func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 	newer := map[string]bool{}
 	for _, other := range r.listedIn(slot, s.Left) {
-		if counts(other) && r.compare(other.ListedFile, s.ListedFile) > 0 {
+		if counts(other) && r.compare(other.File, s.File) > 0 {
 			newer[other.Version] = true
 		}
 	}
@@ -145,10 +145,10 @@ func (r *record) wasPushedOut(s Span, slot Slot, counts func(Span) bool) bool {
 // and it does not count as removed.
 func (r *record) wasRemoved(s Span) bool {
 	hadRoom := func(slot Slot) bool { return !r.wasPushedOut(s, slot, func(Span) bool { return true }) }
-	return !s.IsListed() && !r.Host.holds(s.ListedFile) && slices.ContainsFunc(r.slotsOf(s), hadRoom)
+	return !s.IsListed() && !r.Host.holds(s.File) && slices.ContainsFunc(r.slotsOf(s), hadRoom)
 }
 
 // releaseOf returns the spans of all files of f's release, including those of f.
 func (r *record) releaseOf(f File) []Span {
-	return filter(r.Spans, func(s Span) bool { return r.isSameRelease(f, s.ListedFile) })
+	return filter(r.Spans, func(s Span) bool { return r.isSameRelease(f, s.File) })
 }

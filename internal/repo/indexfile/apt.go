@@ -13,11 +13,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // keepField matches the field of a Release file that sets how many versions of a package
 // the index lists.
-var keepField = regexp.MustCompile(`(?im)^` + indexformat.KeepField + `[ \t]*:(.*)`)
+var keepField = regexp.MustCompile(`(?im)^` + indexrecord.KeepField + `[ \t]*:(.*)`)
 
 // parseRelease parses an apt Release file. It does not open the package lists that the file
 // names.
@@ -56,7 +57,7 @@ func (all lists) distinct(mayMiss func(name string) bool) lists {
 	seen := map[string]bool{}
 	for _, l := range all {
 		var key strings.Builder
-		fmt.Fprintln(&key, indexformat.ComponentOf(repoindex.Entry{List: l.Name}))
+		fmt.Fprintln(&key, indexrecord.ComponentOf(repoindex.Entry{List: l.Name}))
 		for _, form := range append([]repoindex.File{l.File}, l.Packed...) {
 			isOptional := mayMiss != nil && mayMiss(form.Name)
 			fmt.Fprintln(&key, strings.TrimPrefix(form.Name, l.Name), form.Size, form.SHA256, form.SHA512, isOptional)

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
@@ -261,7 +262,7 @@ func (run *publishRun) joinOtherIndexes(ctx context.Context, runs []*publishRun)
 func (run *publishRun) copyKeepFrom(indexPath string) {
 	content, _ := os.ReadFile(indexPath) // The run for that index reports its faults.
 	fields, _ := repodir.ParseFields(content)
-	if keep, err := repodir.ParseKeep(fields.Get(indexformat.KeepField)); err == nil && run.request.Keep == "" {
+	if keep, err := repodir.ParseKeep(fields.Get(indexrecord.KeepField)); err == nil && run.request.Keep == "" {
 		run.request.fields = append(run.request.fields, keep)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
@@ -67,7 +68,7 @@ func (c *restoreComparison) fieldValue(fields deb822.Paragraph, name string) str
 		return fields.Get(name)
 	}
 	switch name {
-	case indexformat.KeepField:
+	case indexrecord.KeepField:
 		return "1"
 	case repodir.SuiteField, repodir.CodenameField:
 		return c.name
@@ -113,9 +114,9 @@ func (c *restoreComparison) lostVersions() []repoindex.Entry {
 // isPushedOut reports whether next has at least as many higher versions of e as the next
 // index keeps per package.
 func (c *restoreComparison) isPushedOut(next []repoindex.Entry, e repoindex.Entry) bool {
-	keep := c.signed.fields.Get(indexformat.KeepField)
-	if c.setFields.Has(indexformat.KeepField) {
-		keep = c.setFields.Get(indexformat.KeepField)
+	keep := c.signed.fields.Get(indexrecord.KeepField)
+	if c.setFields.Has(indexrecord.KeepField) {
+		keep = c.setFields.Get(indexrecord.KeepField)
 	}
 	higher := map[string]bool{}
 	for _, other := range next {
@@ -123,7 +124,7 @@ func (c *restoreComparison) isPushedOut(next []repoindex.Entry, e repoindex.Entr
 			higher[other.Version] = true
 		}
 	}
-	return len(higher) >= indexformat.VersionsKept(keep)
+	return len(higher) >= indexrecord.VersionsKept(keep)
 }
 
 // isPassedOver reports whether a rollback has skipped e, for example version 2 in a
@@ -203,12 +204,12 @@ func byName(entries []repoindex.Entry) map[string][]repoindex.Entry {
 }
 
 // onlyIn returns the elements of entries that are not in others. It compares entries by
-// [indexformat.ListedFileOf], so two entries for the same file differ if, for example, their
+// [indexrecord.FileOf], so two entries for the same file differ if, for example, their
 // versions or dependencies differ.
 func onlyIn(entries, others []repoindex.Entry) []repoindex.Entry {
-	isInOthers := make(map[indexformat.ListedFile]bool, len(others))
+	isInOthers := make(map[indexrecord.File]bool, len(others))
 	for _, e := range others {
-		isInOthers[indexformat.ListedFileOf(e)] = true
+		isInOthers[indexrecord.FileOf(e)] = true
 	}
-	return slices.DeleteFunc(slices.Clone(entries), func(e repoindex.Entry) bool { return isInOthers[indexformat.ListedFileOf(e)] })
+	return slices.DeleteFunc(slices.Clone(entries), func(e repoindex.Entry) bool { return isInOthers[indexrecord.FileOf(e)] })
 }

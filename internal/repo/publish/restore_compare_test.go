@@ -10,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -31,7 +32,7 @@ func parseEntries(list string) (entries []repoindex.Entry) {
 }
 
 func (r restoreCase) comparison() *restoreComparison {
-	fields := deb822.Paragraph{{Name: indexformat.KeepField, Value: r.keep}}
+	fields := deb822.Paragraph{{Name: indexrecord.KeepField, Value: r.keep}}
 	c := &restoreComparison{
 		format:    testkit.Must(indexformat.Lookup(policy.IndexApt)),
 		served:    indexSummary{fields, parseEntries(r.served)},
@@ -108,7 +109,7 @@ func TestARestoreAdoptsNoFieldThatTheRunSetsOrThatHasItsDefault(t *testing.T) {
 	c := &restoreComparison{
 		name: "stable",
 		signed: indexSummary{fields: deb822.Paragraph{
-			{Name: "Origin", Value: "x"}, {Name: "Label", Value: "x"}, {Name: "Suite", Value: "stable"}, {Name: indexformat.KeepField, Value: "1"},
+			{Name: "Origin", Value: "x"}, {Name: "Label", Value: "x"}, {Name: "Suite", Value: "stable"}, {Name: indexrecord.KeepField, Value: "1"},
 		}},
 		setFields: deb822.Paragraph{{Name: "Origin", Value: "ours"}},
 	}

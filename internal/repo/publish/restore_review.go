@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/remote"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
@@ -245,7 +245,7 @@ func describeFields(changes []fieldChange, withServed bool) string {
 	texts := make([]string, len(changes))
 	for i, f := range changes {
 		texts[i] = f.name
-		if f.name == indexformat.KeepField {
+		if f.name == indexrecord.KeepField {
 			texts[i] = "the number of kept versions"
 		}
 		if withServed {

@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -162,7 +162,7 @@ func (s *Site) adviseUnservedVersion(refusal error, p Publication, rollback stri
 // the higher version that entered the index last. Each result is a span, the period during
 // which the index listed a file. It returns nil for a directory. The data comes from the
 // coordinator and is not verified, so use it only for advice.
-func (r refusedRun) findBlockers(ctx context.Context) ([]indexformat.Span, error) {
+func (r refusedRun) findBlockers(ctx context.Context) ([]indexrecord.Span, error) {
 	if r.continuation == nil || r.result == nil || len(r.result.Older) == 0 {
 		return nil, nil
 	}
@@ -174,7 +174,7 @@ func (r refusedRun) findBlockers(ctx context.Context) ([]indexformat.Span, error
 	if err != nil {
 		return nil, err
 	}
-	latest := map[string]indexformat.Span{}
+	latest := map[string]indexrecord.Span{}
 	for _, span := range spans {
 		refusedVersion, isRefused := refusedVersions[span.Name]
 		if !isRefused || r.format.CompareVersions(span.Version, refusedVersion) <= 0 {

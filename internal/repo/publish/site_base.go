@@ -10,7 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/pkgname"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
@@ -60,7 +60,7 @@ func (b *base) checkNothingIsLost() error {
 	// does not count.
 	next := deb822.Paragraph(slices.Concat(b.request.fields, b.defaultFields()))
 	for _, f := range signedFields {
-		if f.Name != indexformat.KeepField && next.Get(f.Name) != f.Value {
+		if f.Name != indexrecord.KeepField && next.Get(f.Name) != f.Value {
 			lost = append(lost, "the field "+f.Name)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
@@ -118,7 +118,7 @@ func (run *publishRun) readServed(ctx context.Context) (index string, err error)
 	if !c.isServed {
 		return "", nil
 	}
-	c.keep = r.Field(indexformat.KeepField)
+	c.keep = r.Field(indexrecord.KeepField)
 	c.served, err = r.Packages()
 	return r.Base(), err
 }

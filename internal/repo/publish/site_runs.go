@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/deb822"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
@@ -93,7 +93,7 @@ func (run *publishRun) hasNothingToPublish() bool {
 // user has passed --keep. If one of runs continues a served index, it copies the number
 // from that index, so that all clients are offered the same versions.
 func chooseKeep(runs []*publishRun) {
-	keep := deb822.Field{Name: indexformat.KeepField, Value: keepOnRemote}
+	keep := deb822.Field{Name: indexrecord.KeepField, Value: keepOnRemote}
 	for _, run := range runs {
 		if run.continuation.isServed {
 			keep.Value = run.continuation.keep

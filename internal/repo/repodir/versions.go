@@ -12,14 +12,14 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/format/pkgname"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/retention"
 )
 
 const (
 	// keepField is the index's keep setting: how many versions of each package it lists. If
 	// it is not set, a new version replaces the old one.
-	keepField = indexformat.KeepField
+	keepField = indexrecord.KeepField
 	keepAll   = "all"
 )
 
@@ -40,7 +40,7 @@ func ParseKeep(text string) (deb822.Field, error) {
 // architecture. The next index is the index that r is preparing, with all changes made so
 // far.
 func (r *Repository) VersionsKept() int {
-	return indexformat.VersionsKept(r.Field(keepField))
+	return indexrecord.VersionsKept(r.Field(keepField))
 }
 
 func (r *Repository) isSameVersion(a, b indexEntry) bool {

@@ -178,7 +178,7 @@ func (x *indexRollback) findRemovable() []history.File {
 		fallsBackToSpan := func(f history.File) bool {
 			return f.Name == s.Name && f.Architecture != s.Architecture && x.format.ShareClients(f.Architecture, s.Architecture)
 		}
-		if s.IsListed() && !slices.Contains(withdrawn, s.ListedFile) && slices.ContainsFunc(withdrawn, fallsBackToSpan) {
+		if s.IsListed() && !slices.Contains(withdrawn, s.File) && slices.ContainsFunc(withdrawn, fallsBackToSpan) {
 			return nil
 		}
 	}

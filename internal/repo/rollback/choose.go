@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
@@ -190,7 +191,7 @@ func (r *rollback) addFile(ctx context.Context, path string, format *indexformat
 	}
 	x.copies[p.SHA256] = p
 	r.given = append(r.given, path)
-	r.requests = append(r.requests, history.Request{Name: p.Name, File: new(indexformat.ListedFileOf(p.Entry)), Index: position})
+	r.requests = append(r.requests, history.Request{Name: p.Name, File: new(indexrecord.FileOf(p.Entry)), Index: position})
 	return nil
 }
 

@@ -84,7 +84,7 @@ func (f *rollbackFacts) read(ctx context.Context, names []string, given []histor
 		}
 		files := slices.Clone(given)
 		for _, s := range f.Spans {
-			files = append(files, s.ListedFile)
+			files = append(files, s.File)
 		}
 		if err := f.readFiles(ctx, digestsOf(files)); err != nil {
 			return err
@@ -118,7 +118,7 @@ func (f *rollbackFacts) readSpans(ctx context.Context, names []string) (err erro
 func (f *rollbackFacts) checkListedSpans() error {
 	signed := map[attest.Digest]history.File{}
 	for _, s := range f.listed {
-		signed[s.SHA256] = s.ListedFile
+		signed[s.SHA256] = s.File
 	}
 	for _, s := range f.Spans {
 		file := signed[s.SHA256]

@@ -11,7 +11,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/osfile"
 	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/repo/history"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -77,7 +77,7 @@ func (f *rollbackFacts) knownFilesOf(entries []repoindex.Entry) []history.File {
 	var files []history.File
 	for _, e := range entries {
 		if isKnown[e.Name] {
-			files = appendNew(files, indexformat.ListedFileOf(e))
+			files = appendNew(files, indexrecord.FileOf(e))
 		}
 	}
 	return files

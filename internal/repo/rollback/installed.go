@@ -140,12 +140,12 @@ func (x *indexRollback) findHigherFiles(c history.Change) []history.File {
 		if s.Name != c.Package || s.Component != c.Component || !x.format.ServesAllOf(s.Architecture, c.Architecture) {
 			continue
 		}
-		isHigher := slices.Contains(x.plan.Bad, s.ListedFile)
+		isHigher := slices.Contains(x.plan.Bad, s.File)
 		if c.After != nil {
 			isHigher = x.format.CompareVersions(s.Version, c.After.Version) > 0
 		}
-		if isHigher && x.mayBeInstalled(s.ListedFile) {
-			files = append(files, s.ListedFile)
+		if isHigher && x.mayBeInstalled(s.File) {
+			files = append(files, s.File)
 		}
 	}
 	return files

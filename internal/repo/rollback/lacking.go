@@ -8,7 +8,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/repo/history"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
@@ -63,7 +63,7 @@ func (x *indexRollback) readUnlisted(ctx context.Context, release history.Releas
 	// Of several variants of a package, keep the one that runs on the most machines.
 	chosen, _ := repodir.ChooseVariants(slices.Sorted(maps.Keys(byPath)))
 	for _, path := range chosen {
-		x.facts.Unlisted = append(x.facts.Unlisted, indexformat.ListedFileOf(byPath[path].Entry))
+		x.facts.Unlisted = append(x.facts.Unlisted, indexrecord.FileOf(byPath[path].Entry))
 	}
 	return nil
 }

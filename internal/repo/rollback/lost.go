@@ -9,7 +9,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/repo/history"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -60,7 +60,7 @@ func (x *indexRollback) findLost(ctx context.Context) ([]history.File, error) {
 		isRecorded := slices.ContainsFunc(x.facts.Spans, func(s history.Span) bool { return s.SHA256 == e.SHA256 })
 		_, isGiven := x.copies[e.SHA256]
 		if isConcerned && !isRecorded && !isGiven {
-			lost = appendNew(lost, indexformat.ListedFileOf(e))
+			lost = appendNew(lost, indexrecord.FileOf(e))
 		}
 		return nil
 	})

@@ -97,9 +97,9 @@ func (r *rollback) findBadVersionsIn(ctx context.Context, other signindex.Target
 	}
 	var listed []string
 	for _, s := range spans {
-		isBad := slices.Contains(q.Files, s.SHA256) || slices.Contains(badVersions, argumentFor(s.ListedFile))
+		isBad := slices.Contains(q.Files, s.SHA256) || slices.Contains(badVersions, argumentFor(s.File))
 		if s.IsListed() && isBad {
-			listed = appendNew(listed, argumentFor(s.ListedFile))
+			listed = appendNew(listed, argumentFor(s.File))
 		}
 	}
 	return listed, nil

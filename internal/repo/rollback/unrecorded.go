@@ -13,7 +13,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/repo/history"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // olderFile is a package file that the index may have listed before the record begins. The
@@ -199,14 +199,14 @@ func (x *indexRollback) findLastDeparture(ctx context.Context, record *indexHist
 // lower for older decisions.
 //
 // The span's Keep, the number of versions that the index kept, tells the planner why f
-// left. 1 means that a newer version pushed f out, and [indexformat.KeepAll] that the
+// left. 1 means that a newer version pushed f out, and [indexrecord.KeepAll] that the
 // publisher removed it.
 func (x *indexRollback) addOlderSpan(ctx context.Context, record *indexHistory, f olderFile, at int, component string) error {
 	p, err := x.findCopy(ctx, f.fileName, f.sha256)
 	if err != nil {
 		return err
 	}
-	s := history.Span{ListedFile: indexformat.ListedFileOf(p.Entry), Component: component, Entered: indexformat.Unrecorded, Keep: 1}
+	s := history.Span{File: indexrecord.FileOf(p.Entry), Component: component, Entered: indexrecord.Unrecorded, Keep: 1}
 	// The decision at position at may repeat an earlier removal: a removed file is named
 	// again as soon as its package is listed again. So look for the removal itself.
 	removedAt, err := record.find(ctx, at, f.since, f.isRemovedIn)
@@ -215,7 +215,7 @@ func (x *indexRollback) addOlderSpan(ctx context.Context, record *indexHistory, 
 	}
 	if removedAt != notFound {
 		at = removedAt
-		s.Keep = indexformat.KeepAll
+		s.Keep = indexrecord.KeepAll
 	}
 	s.Left = -1 - int64(at)
 	x.facts.Spans = append(x.facts.Spans, s)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 )
 
 // Limits of an index, in bytes.
@@ -25,7 +25,7 @@ const (
 type Repomd struct {
 	Date time.Time // stored as the revision, in whole seconds
 	// Keep is the number of versions per package that the index keeps, as a value of
-	// [indexformat.KeepField]. It may be empty.
+	// [indexrecord.KeepField]. It may be empty.
 	Keep  string
 	Lists [len(lists)]List
 }
@@ -53,7 +53,7 @@ func (r *Repomd) Encode() []byte {
 	b.WriteString(`<repomd xmlns="` + namespace + `repo" xmlns:rpm="` + namespace + `rpm">` + "\n")
 	fmt.Fprintf(&b, "  <revision>%d</revision>\n", r.Date.Unix())
 	if r.Keep != "" {
-		fmt.Fprintf(&b, "  <!-- %s: %s -->\n", indexformat.KeepField, r.Keep)
+		fmt.Fprintf(&b, "  <!-- %s: %s -->\n", indexrecord.KeepField, r.Keep)
 	}
 	for i, l := range r.Lists {
 		fmt.Fprintf(&b, dataElement, lists[i].kind, l.SHA256, l.UnpackedSHA256, listName(lists[i].kind, l.SHA256), r.Date.Unix(), l.Size, l.UnpackedSize)
@@ -76,7 +76,7 @@ const dataElement = `  <data type="%s">
 // [ParseRepomd] re-encodes the file and compares the bytes.
 var (
 	revisionValue = regexp.MustCompile(`<revision>([0-9]{1,11})<`)
-	keepValue     = regexp.MustCompile(indexformat.KeepField + `: (all|[0-9]{1,19}) `)
+	keepValue     = regexp.MustCompile(indexrecord.KeepField + `: (all|[0-9]{1,19}) `)
 	listValues    = regexp.MustCompile(`(?s)>([0-9a-f]{64})</checksum>.*?>([0-9a-f]{64})<.*?<size>([0-9]{1,18})<.*?<open-size>([0-9]{1,18})<`)
 )
 

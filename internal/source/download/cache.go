@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/disk"
 	"github.com/reprosign/reprosign/internal/base/fetch"
 	"github.com/reprosign/reprosign/internal/base/osfile"
 )
@@ -100,5 +101,5 @@ func (c cache) evict(entry fs.FileInfo) error {
 	if err := os.Rename(path, evicted); err != nil {
 		return err
 	}
-	return osfile.RemoveWorkDir(evicted)
+	return disk.RemoveWorkDir(evicted)
 }

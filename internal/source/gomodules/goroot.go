@@ -18,8 +18,8 @@ import (
 	modzip "golang.org/x/mod/zip"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/internal/base/disk"
 	"github.com/reprosign/reprosign/internal/base/fetch"
-	"github.com/reprosign/reprosign/internal/base/osfile"
 )
 
 // hiddenGoMod is the name of go.mod files in a toolchain's zip file. Go publishes its
@@ -69,7 +69,7 @@ func (d Downloader) reuseOrUnpack(ctx context.Context, f File, goroot, zipPath s
 	if stored, ok := d.reuse(f, goroot); ok {
 		return stored, nil
 	}
-	if err := osfile.RemoveWorkDir(goroot); err != nil {
+	if err := disk.RemoveWorkDir(goroot); err != nil {
 		return Stored{}, fmt.Errorf("removing a damaged Go toolchain: %w", err)
 	}
 	stored, err := d.save(ctx, f, zipPath)

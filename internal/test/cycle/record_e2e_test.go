@@ -14,7 +14,7 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -30,7 +30,7 @@ func (r *unbuiltRepository) publishWith(lines string, packages ...evidencetest.P
 	r.AwaitIndex(r.t, r.RequestIndex(r.t, x), bus.IndexSigned)
 }
 
-func (r *unbuiltRepository) readRecord(names []string, files ...attest.Digest) []indexformat.Span {
+func (r *unbuiltRepository) readRecord(names []string, files ...attest.Digest) []indexrecord.Span {
 	r.t.Helper()
 	spans, err := r.PublisherConn.IndexRecord(r.t.Context(), bus.IndexRecordQuery{Index: recordedIndex, Names: names, Files: files})
 	testkit.Check(r.t, err)
@@ -68,7 +68,7 @@ func (r *unbuiltRepository) wantSpans(want ...string) {
 	r.withDatabase(func(conn *pgx.Conn) error {
 		return conn.QueryRow(r.t.Context(), `SELECT ARRAY(SELECT leaf FROM reprosign.index_decisions ORDER BY leaf)`).Scan(&leaves)
 	})
-	numbers := map[int64]any{indexformat.Unrecorded: "?", 0: "now"}
+	numbers := map[int64]any{indexrecord.Unrecorded: "?", 0: "now"}
 	for i, leaf := range leaves {
 		numbers[leaf] = i + 1
 	}
@@ -98,7 +98,7 @@ func TestE2ETheRecordSaysWhenEachFileEnteredAndLeftEachComponent(t *testing.T) {
 	r.wantSpans(
 		"1 in main from 1 to 2, keep 1",
 		"1 in main from 3 to 4, keep 3",
-		fmt.Sprint("2 in extra from 4 to 5, keep ", indexformat.KeepAll),
+		fmt.Sprint("2 in extra from 4 to 5, keep ", indexrecord.KeepAll),
 		"2 in main from 4 to now, keep 0",
 	)
 }
@@ -157,7 +157,7 @@ func TestE2ETheRecordAnswersLongQueriesAndHasIrregularEntries(t *testing.T) {
 		files = append(files, attest.SHA256([]byte(p.Content)))
 	}
 	r.publish(append(packages, kernel("1"))...)
-	for by, spans := range map[string][]indexformat.Span{
+	for by, spans := range map[string][]indexrecord.Span{
 		"source":          r.readRecord([]string{"large"}),
 		"names":           r.readRecord(names),
 		"files":           r.readRecord(nil, files...),

@@ -18,7 +18,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 	repohistory "github.com/reprosign/reprosign/internal/repo/history"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -210,7 +210,7 @@ func (m *memoryServer) serve(x *memoryIndex, files []file, keep int) outcome {
 		}
 	}
 	for _, e := range m.entriesOf(without(files, x.served)) {
-		x.spans = append(x.spans, repohistory.Span{ListedFile: indexformat.ListedFileOf(e), Component: indexformat.ComponentOf(e), Entered: number})
+		x.spans = append(x.spans, repohistory.Span{File: indexrecord.FileOf(e), Component: indexrecord.ComponentOf(e), Entered: number})
 	}
 	x.served = files
 	x.keep = keep

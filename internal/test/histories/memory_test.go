@@ -15,6 +15,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	repohistory "github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -137,7 +138,7 @@ func (d memoryDriver) requestsOf(s step) []repohistory.Request {
 	}
 	var requests []repohistory.Request
 	for _, e := range d.entriesOf(s.files) {
-		requests = append(requests, repohistory.Request{Name: e.Name, File: new(indexformat.ListedFileOf(e))})
+		requests = append(requests, repohistory.Request{Name: e.Name, File: new(indexrecord.FileOf(e))})
 	}
 	return requests
 }

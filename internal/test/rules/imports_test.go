@@ -33,8 +33,8 @@ var pure = []string{
 	"attest",
 	"internal/format/artifactname", "internal/format/decompress", "internal/format/pgpissuer", "internal/format/pkgname",
 	"internal/format/savedtext", "internal/format/yamlguard",
-	"internal/repo/history", "internal/repo/indexfile", "internal/repo/indexformat", "internal/repo/lint",
-	"internal/repo/retention", "internal/repo/rpmindex",
+	"internal/repo/history", "internal/repo/indexfile", "internal/repo/indexformat", "internal/repo/indexrecord",
+	"internal/repo/lint", "internal/repo/retention", "internal/repo/rpmindex",
 }
 
 // layers are the import rules: a package imports only its own layer and earlier ones. It belongs to
@@ -86,8 +86,8 @@ var owners = map[string][]string{
 	"github.com/pierrec/lz4":               {"attest/repoindex/internal/compression"},
 	"github.com/pjbgf/sha1cd":              {"internal/source/gitsource", "internal/source/lockfile"},
 	"github.com/pressly/goose/v3":          {"coordinator/store", "migrations"},
-	"github.com/spf13/cobra":               {"cmd", "internal/service/daemon"},
-	"github.com/spf13/pflag":               {"cmd", "internal/base/config", "internal/service/daemon"},
+	"github.com/spf13/cobra":               {"cmd", "internal/service/about", "internal/service/daemon"},
+	"github.com/spf13/pflag":               {"cmd", "internal/base/config", "internal/service/about", "internal/service/daemon"},
 	"github.com/ulikunitz/xz":              {"internal/format/decompress"}, // it does not limit its memory
 	"golang.org/x/crypto/ssh/agent":        {"internal/base/sshagent"},
 	"golang.org/x/net":                     {"internal/admin/policyedit"},

@@ -7,13 +7,13 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // readRecord requests the index record's spans of the package "spare", with the credentials
 // that the released version created.
-func (r *rolling) readRecord(t *testing.T, index bus.IndexName) ([]indexformat.Span, error) {
+func (r *rolling) readRecord(t *testing.T, index bus.IndexName) ([]indexrecord.Span, error) {
 	t.Helper()
 	conn, err := bus.Connect(t.Context(), bus.Config{
 		URL: "nats://" + r.mapAddress(thenBus), SeedFile: r.path("publisher/nats.seed"),
@@ -37,7 +37,7 @@ func (r *rolling) wantRecordGoesOn(t *testing.T) {
 		if len(spans) == 0 {
 			t.Errorf("the record of index %s lacks the removed package", index.Name)
 		}
-		if slices.ContainsFunc(spans, indexformat.Span.IsListed) {
+		if slices.ContainsFunc(spans, indexrecord.Span.IsListed) {
 			t.Errorf("the record of index %s still lists the removed package: %+v", index.Name, spans)
 		}
 	}

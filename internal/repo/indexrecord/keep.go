@@ -1,4 +1,4 @@
-package indexformat
+package indexrecord
 
 import "strconv"
 

@@ -1,4 +1,6 @@
-package indexformat
+// Package indexrecord defines the record of which files a repository index has listed, and when. The
+// coordinator keeps this record, and package history uses it to plan a rollback.
+package indexrecord
 
 import (
 	"math"
@@ -9,11 +11,8 @@ import (
 	"github.com/reprosign/reprosign/attest/repoindex"
 )
 
-// This file defines the record of which files a repository index has listed, and when. The
-// coordinator keeps this record, and package history uses it to plan a rollback.
-
-// ListedFile is a package file as an index lists it.
-type ListedFile struct {
+// File is a package file as an index lists it.
+type File struct {
 	attest.RollbackEntry
 
 	FileName      string `json:"fileName"` // without its directory
@@ -21,9 +20,9 @@ type ListedFile struct {
 	SourceVersion string `json:"sourceVersion"`
 }
 
-// ListedFileOf returns the file that an entry lists.
-func ListedFileOf(e repoindex.Entry) ListedFile {
-	return ListedFile{
+// FileOf returns the file that an entry lists.
+func FileOf(e repoindex.Entry) File {
+	return File{
 		RollbackEntry: attest.RollbackEntry{
 			SHA256:       e.SHA256,
 			Name:         e.Name,
@@ -58,7 +57,7 @@ const KeepAll = math.MaxInt32
 // period is measured in the numbers of the successive signed versions of the index. A file
 // that leaves and returns has several spans.
 type Span struct {
-	ListedFile
+	File
 
 	Component string `json:"component"`
 	// Entered is the number of the signed index that added the file, and Left the number of

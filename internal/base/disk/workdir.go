@@ -1,4 +1,4 @@
-package osfile
+package disk
 
 import (
 	"errors"
@@ -9,8 +9,6 @@ import (
 
 	"golang.org/x/sys/unix"
 )
-
-// This file creates, measures and removes the directories that builds write to.
 
 // MakeWorkDir is like [os.MkdirTemp], but the new directory inherits no ACL and no setgid bit
 // from parent. So only a process's umask and group determine what it creates there.
@@ -31,9 +29,9 @@ func MakeWorkDir(parent, pattern string) (string, error) {
 	return dir, nil
 }
 
-// DiskUse returns the bytes that are allocated on disk below dirs. It counts a file with
+// Use returns the bytes that are allocated on disk below dirs. It counts a file with
 // several hard links once for each link, and skips directories that it may not read.
-func DiskUse(dirs ...string) (total int64, err error) {
+func Use(dirs ...string) (total int64, err error) {
 	for _, dir := range dirs {
 		walkErr := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 			if d == nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {

@@ -1,9 +1,8 @@
-package osfile
+// Package disk reports whether a disk is short of space, so that a program can delete cached
+// files. It also creates, measures and removes the directories that builds write to.
+package disk
 
 import "golang.org/x/sys/unix"
-
-// This file reports whether a disk is short of space, so that a program can delete cached
-// files.
 
 // A disk is short of space if less than its reserve is free. The reserve is reserveBytes
 // and reserveInodes, but at most 1/reserveShare of the disk.
@@ -13,21 +12,21 @@ const (
 	reserveShare  = 4
 )
 
-// DiskCache is a set of files that are kept only to save time, and can be deleted to free
+// Cache is a set of files that are kept only to save time, and can be deleted to free
 // space.
-type DiskCache interface {
+type Cache interface {
 	// CachedPaths returns the paths that may be deleted while the cache is not in use,
 	// oldest first.
 	CachedPaths() []string
 }
 
-// DiskSpace maps the device numbers of disks to amounts of free space, in bytes.
-type DiskSpace map[uint64]uint64
+// Space maps the device numbers of disks to amounts of free space, in bytes.
+type Space map[uint64]uint64
 
-// FreeSpace returns the space that is available to unprivileged users on the disks that hold
+// Free returns the space that is available to unprivileged users on the disks that hold
 // paths. It omits disks that cannot be read or that report no size.
-func FreeSpace(paths ...string) DiskSpace {
-	free := DiskSpace{}
+func Free(paths ...string) Space {
+	free := Space{}
 	for _, path := range paths {
 		if d, ok := diskOf(path); ok {
 			free[d.device] = d.free
@@ -37,8 +36,8 @@ func FreeSpace(paths ...string) DiskSpace {
 }
 
 // Doubled returns twice the space for each disk, but at most limit bytes.
-func (s DiskSpace) Doubled(limit uint64) DiskSpace {
-	doubled := DiskSpace{}
+func (s Space) Doubled(limit uint64) Space {
+	doubled := Space{}
 	for device, free := range s {
 		doubled[device] = min(2*free, limit)
 	}
@@ -46,7 +45,7 @@ func (s DiskSpace) Doubled(limit uint64) DiskSpace {
 }
 
 // Exceeds reports whether s has more space than other on any disk that other lists.
-func (s DiskSpace) Exceeds(other DiskSpace) bool {
+func (s Space) Exceeds(other Space) bool {
 	for device, free := range other {
 		if s[device] > free {
 			return true
@@ -55,10 +54,10 @@ func (s DiskSpace) Exceeds(other DiskSpace) bool {
 	return false
 }
 
-// IsDiskShort reports whether the disk that holds path has fewer free bytes or inodes than its
+// IsShort reports whether the disk that holds path has fewer free bytes or inodes than its
 // reserve, or less space than its entry in wanted, which may be nil. It returns false for a
-// disk that [FreeSpace] omits.
-func IsDiskShort(path string, wanted DiskSpace) bool {
+// disk that [Free] omits.
+func IsShort(path string, wanted Space) bool {
 	d, ok := diskOf(path)
 	if !ok {
 		return false
