@@ -21,6 +21,7 @@ linters:
     - forbidigo
     - gosec
     - misspell
+    - modernize # the checks of go fix, without a second analysis of the tree
     - nilerr
     - noctx
     - nolintlint

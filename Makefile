@@ -79,10 +79,6 @@ sign-image: ## As root: check and sign that system: make sign-image ROOT_HASH=HA
 check: ## Check formatting, lint, and look for dead code and changes of the Go API
 	@.ci/setup check
 	@out=$$($(TOOL) gofumpt -l .); test -z "$$out" || { echo "gofumpt would change:"; echo "$$out"; exit 1; }
-	@# Any output of go fix counts as a finding, so the modules must be downloaded before it runs.
-	@$(GO) mod download
-	@# omitzero knows only encoding/json. With our JSON library, omitempty does apply to structs.
-	@out=$$($(GO) fix -omitzero=false -diff ./... 2>&1; CGO_ENABLED=1 $(GO) fix -diff $(PKCS11) 2>&1) || true; test -z "$$out" || { echo "go fix would change:"; echo "$$out"; exit 1; }
 	$(TOOL) golangci-lint run --allow-parallel-runners ./...
 	@# -n names the tool without running it: with cgo, go would compile it again.
 	lint=$$($(TOOL) -n golangci-lint); CGO_ENABLED=1 $$lint run --allow-parallel-runners $(PKCS11)
