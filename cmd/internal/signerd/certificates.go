@@ -23,6 +23,7 @@ import (
 	"github.com/reprosign/reprosign/internal/service/settings"
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
+	"github.com/reprosign/reprosign/signer/revocations"
 )
 
 // settingsPollInterval is how often the loader rereads the settings while there are no
@@ -324,9 +325,9 @@ func (e *examiner) examineRevocations(ctx context.Context, keys []signingkey.Key
 		return nil // examineLog reports that the copy of the log does not respond.
 	}
 	var findings []health.Finding
-	for _, r := range FindUnlogged(keys, signingkey.State(e.settings.State), logged) {
+	for _, r := range revocations.FindUnlogged(keys, signingkey.State(e.settings.State), logged) {
 		findings = append(findings, health.Finding{
-			Level: health.Problem, Topic: health.Certificate, Name: "revocation of " + r.Fingerprint, Advice: UnloggedAdvice,
+			Level: health.Problem, Topic: health.Certificate, Name: "revocation of " + r.Fingerprint, Advice: revocations.UnloggedAdvice,
 			Text: "the revocation of certificate " + r.Fingerprint + " is not in the log yet, so other signers may still sign with its key",
 		})
 	}

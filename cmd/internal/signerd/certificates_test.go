@@ -27,6 +27,7 @@ import (
 	"github.com/reprosign/reprosign/signer"
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
+	"github.com/reprosign/reprosign/signer/revocations"
 )
 
 // installation has its device open.
@@ -231,7 +232,7 @@ func (in *installation) carryOnce(t *testing.T, logged ...translog.RevocationFac
 
 func (in *installation) carryBeside(t *testing.T, l logCopy) (sent []bus.Revocation) {
 	t.Helper()
-	c := RevocationCarrier{
+	c := revocations.Carrier{
 		Keys: currentKeys(watchSettings(config.Source{File: in.Settings}), nil), State: signingkey.State(in.Path("state")), Ledger: l,
 		Send: func(_ context.Context, r bus.Revocation) error {
 			sent = append(sent, r)

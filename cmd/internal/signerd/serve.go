@@ -26,6 +26,7 @@ import (
 	"github.com/reprosign/reprosign/signer/key"
 	"github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
+	"github.com/reprosign/reprosign/signer/revocations"
 )
 
 // Serve runs a signer with the settings s until ctx is done. It periodically reloads the
@@ -118,7 +119,7 @@ func Serve(ctx context.Context, s settings.Signer, from config.Source) error {
 		examiner := newExaminer(s, file, statementKey.VerifierKey, device, logCopy, service)
 		// The carrier submits the revocations in the signer's files to the log. Prepare
 		// copies the ledger's revocations into these files, and must precede logCopy.Run.
-		carrier := RevocationCarrier{Keys: currentKeys(file, keyUses(s).OpenPGP), State: state, Ledger: logCopy, Send: conn.LogRevocation, Log: p.Log}
+		carrier := revocations.Carrier{Keys: currentKeys(file, keyUses(s).OpenPGP), State: state, Ledger: logCopy, Send: conn.LogRevocation, Log: p.Log}
 		carrier.Prepare(ctx)
 
 		// Start the background tasks. The first one that fails stops the others.

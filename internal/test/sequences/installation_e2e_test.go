@@ -19,7 +19,6 @@ import (
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/openpgp"
 	"github.com/reprosign/reprosign/attest/policy"
-	"github.com/reprosign/reprosign/cmd/internal/signerd"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/coordinator/sequencer"
 	"github.com/reprosign/reprosign/coordinator/store"
@@ -37,6 +36,7 @@ import (
 	"github.com/reprosign/reprosign/signer"
 	signerledger "github.com/reprosign/reprosign/signer/ledger"
 	"github.com/reprosign/reprosign/signer/promise"
+	"github.com/reprosign/reprosign/signer/revocations"
 )
 
 // installation has a coordinator and two signers inside the test's process. Each of them has a
@@ -86,7 +86,7 @@ type signerMachine struct {
 	conn    *bus.Conn
 	ledger  *signerledger.Ledger
 	service *signer.Signer
-	carrier *signerd.RevocationCarrier
+	carrier *revocations.Carrier
 	stop    func()
 }
 
@@ -300,7 +300,7 @@ func (in *installation) startSigner(m *signerMachine) {
 	for _, c := range in.certificates {
 		in.hold(m, c)
 	}
-	m.carrier = &signerd.RevocationCarrier{Keys: m.keys, State: signingkey.State(m.state()), Ledger: logCopy, Send: conn.LogRevocation, Log: log}
+	m.carrier = &revocations.Carrier{Keys: m.keys, State: signingkey.State(m.state()), Ledger: logCopy, Send: conn.LogRevocation, Log: log}
 	m.carrier.Prepare(t.Context())
 	watched := watchedSigner{Signer: service, name: m.key.Name(), answers: &in.signatures}
 	stopServing := testkit.Background(t, func(ctx context.Context) error { return conn.ServeSigner(ctx, watched) })

@@ -67,13 +67,13 @@ func TestEveryRecordingIsListedAndExists(t *testing.T) {
 
 func TestEveryRecordedInstallationHasATest(t *testing.T) {
 	t.Parallel()
-	var tests string
+	var tests strings.Builder
 	for _, file := range testkit.Must(filepath.Glob("*_test.go")) {
-		tests += string(contentOf(t, ".", file))
+		tests.WriteString(string(contentOf(t, ".", file)))
 	}
 	for _, r := range recordings {
 		for _, name := range r.installations {
-			if name != releasesFile && !strings.Contains(tests, `With(t, "`+name+`"`) {
+			if name != releasesFile && !strings.Contains(tests.String(), `With(t, "`+name+`"`) {
 				t.Errorf("no test uses %s of %s; write one with eachWith", name, r.commit)
 			}
 		}

@@ -1,4 +1,6 @@
-package signerd
+// Package revocations synchronizes the revocations of OpenPGP keys between a signer's files and the
+// log.
+package revocations
 
 import (
 	"bytes"
@@ -16,9 +18,6 @@ import (
 	"github.com/reprosign/reprosign/internal/keys/signingkey"
 )
 
-// This file synchronizes the revocations of OpenPGP keys between a signer's files and the
-// log.
-
 const (
 	// pause is the time between two comparisons of the signer's files with the log.
 	pause = time.Second
@@ -26,27 +25,27 @@ const (
 	ledgerTimeout = time.Second
 )
 
-// RevocationLedger is a signer's verified copy of the log. It halts if it cannot safely follow the
+// Ledger is a signer's verified copy of the log. It halts if it cannot safely follow the
 // log.
-type RevocationLedger interface {
+type Ledger interface {
 	// Revocations returns the revocations that the ledger has read, even if it has halted.
 	Revocations(ctx context.Context) ([]translog.RevocationFact, error)
 	// Ready returns an error if the ledger has halted.
 	Ready(ctx context.Context) error
 }
 
-// RevocationCarrier copies revocations between a signer's files and the log, in both directions.
+// Carrier copies revocations between a signer's files and the log, in both directions.
 // Through the log, the other signers learn of a revocation. If the coordinators are
 // restored from a backup that lacks its log entry, the files preserve the revocation, and
 // the carrier submits it to the log again.
 //
 // The carrier needs no signing device. The signer obeys the log's revocations even without
 // the carrier.
-type RevocationCarrier struct {
+type Carrier struct {
 	Keys func() []signingkey.Key // returns the keys in the signer's current settings
 	// State is the signer's state directory, in which revoked certificates are stored.
 	State  signingkey.State
-	Ledger RevocationLedger
+	Ledger Ledger
 	// Send asks a coordinator to add a revocation to the log.
 	Send func(context.Context, bus.Revocation) error
 	Log  *slog.Logger
@@ -56,12 +55,12 @@ type RevocationCarrier struct {
 
 // Prepare stores the ledger's revocations in the signer's files. Call it before the ledger
 // runs, because the ledger may then switch to a log that lacks them.
-func (c *RevocationCarrier) Prepare(ctx context.Context) {
+func (c *Carrier) Prepare(ctx context.Context) {
 	c.logIfNew(ctx, c.storeInFiles(c.Keys(), c.loggedRevocations(ctx)))
 }
 
-// Run calls [RevocationCarrier.Carry] until ctx ends.
-func (c *RevocationCarrier) Run(ctx context.Context) error {
+// Run calls [Carrier.Carry] until ctx ends.
+func (c *Carrier) Run(ctx context.Context) error {
 	for {
 		c.logIfNew(ctx, c.Carry(ctx))
 		if err := retry.Sleep(ctx, pause); err != nil {
@@ -72,7 +71,7 @@ func (c *RevocationCarrier) Run(ctx context.Context) error {
 
 // Carry synchronizes once: it stores the log's revocations in the files, and sends the
 // revocations that the log lacks to a coordinator.
-func (c *RevocationCarrier) Carry(ctx context.Context) error {
+func (c *Carrier) Carry(ctx context.Context) error {
 	keys := c.Keys()
 	logged := c.loggedRevocations(ctx)
 	errs := []error{c.storeInFiles(keys, logged)}
@@ -92,7 +91,7 @@ func (c *RevocationCarrier) Carry(ctx context.Context) error {
 // loggedRevocations returns the revocations in the log, or none while the ledger is busy. The carrier
 // then sends every revocation in the files. That does no harm, because coordinators ignore a
 // revocation that they already know.
-func (c *RevocationCarrier) loggedRevocations(ctx context.Context) []translog.RevocationFact {
+func (c *Carrier) loggedRevocations(ctx context.Context) []translog.RevocationFact {
 	ctx, cancel := context.WithTimeout(ctx, ledgerTimeout)
 	defer cancel()
 	logged, _ := c.Ledger.Revocations(ctx)
@@ -100,7 +99,7 @@ func (c *RevocationCarrier) loggedRevocations(ctx context.Context) []translog.Re
 }
 
 // storeInFiles stores the log's revocations that are about the signer's certificates.
-func (c *RevocationCarrier) storeInFiles(keys []signingkey.Key, logged []translog.RevocationFact) error {
+func (c *Carrier) storeInFiles(keys []signingkey.Key, logged []translog.RevocationFact) error {
 	var signatures openpgp.Revocations
 	for _, r := range logged {
 		signatures = append(signatures, r.Signature)
@@ -110,7 +109,7 @@ func (c *RevocationCarrier) storeInFiles(keys []signingkey.Key, logged []translo
 
 // logIfNew logs err as a warning, unless the previous call had the same error or ctx is
 // done.
-func (c *RevocationCarrier) logIfNew(ctx context.Context, err error) {
+func (c *Carrier) logIfNew(ctx context.Context, err error) {
 	if err == nil {
 		c.lastLogged = ""
 		return
@@ -121,25 +120,25 @@ func (c *RevocationCarrier) logIfNew(ctx context.Context, err error) {
 	}
 }
 
-// UnloggedRevocation is a revocation that the signer's files have and the log lacks.
-type UnloggedRevocation struct {
+// Unlogged is a revocation that the signer's files have and the log lacks.
+type Unlogged struct {
 	bus.Revocation
 
 	Fingerprint string // of the certificate
 }
 
-// UnloggedAdvice is the advice to the operator for an [UnloggedRevocation] revocation.
+// UnloggedAdvice is the advice to the operator for an [Unlogged] revocation.
 const UnloggedAdvice = "the signer sends it until a coordinator of this version has logged it; " +
 	"meanwhile, replace the certificate's file on each other signer with the revoked certificate, or stop those signers"
 
 // FindUnlogged returns the revocations in a signer's files that apply to one of its
 // certificates and are not in logged.
-func FindUnlogged(keys []signingkey.Key, state signingkey.State, logged []translog.RevocationFact) []UnloggedRevocation {
+func FindUnlogged(keys []signingkey.Key, state signingkey.State, logged []translog.RevocationFact) []Unlogged {
 	signatures := signingkey.Revocations(keys, state)
 	if len(signatures) == 0 {
 		return nil
 	}
-	var unlogged []UnloggedRevocation
+	var unlogged []Unlogged
 	for _, c := range signingkey.Certificates(keys, state) {
 		for _, signature := range signatures {
 			isSame := func(r translog.RevocationFact) bool {
@@ -151,7 +150,7 @@ func FindUnlogged(keys []signingkey.Key, state signingkey.State, logged []transl
 			if _, err := c.Certificate().RevokedKey(signature); err != nil {
 				continue // The signature is about another key.
 			}
-			unlogged = append(unlogged, UnloggedRevocation{bus.Revocation{Certificate: c.Certificate().Binary(), Signature: signature}, c.Fingerprint()})
+			unlogged = append(unlogged, Unlogged{bus.Revocation{Certificate: c.Certificate().Binary(), Signature: signature}, c.Fingerprint()})
 		}
 	}
 	return unlogged
