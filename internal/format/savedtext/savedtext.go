@@ -32,7 +32,9 @@ func decoder() transform.Transformer { return unicode.BOMOverride(transform.Nop)
 
 // Normalize is like [Decode], but also replaces each CRLF with a line feed. It returns an
 // error if a character remains that programs read in different ways: a NUL, a carriage
-// return, or a byte-order mark at the start of a later line. The error never quotes the text.
+// return, or a byte-order mark at the start of a later line. It also refuses a Markdown
+// code fence around the text, which would become part of a passphrase. The error never quotes
+// the text.
 //
 // Bytes that are not UTF-8, which may occur in a comment, are kept.
 func Normalize(saved []byte) ([]byte, error) {
@@ -45,6 +47,9 @@ func Normalize(saved []byte) ([]byte, error) {
 	}
 	if line := lineOf(text, "\n\ufeff"); line > 0 {
 		return nil, fmt.Errorf("line %d begins with a byte-order mark, as in files that were joined; remove the mark", line+1)
+	}
+	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("```")) && bytes.HasSuffix(bytes.TrimSpace(text), []byte("\n```")) {
+		return nil, fmt.Errorf("line %d has a Markdown code fence: remove it, and the one at the end", lineOf(text, "```"))
 	}
 	return text, nil
 }

@@ -20,7 +20,7 @@ const maxTokens = 4096
 // parseYAML returns the one document in a text, or nil if there are only comments.
 func parseYAML(text string) (ast.Node, error) {
 	if !utf8.ValidString(text) {
-		return nil, errors.New("it is not UTF-8 text")
+		return nil, errors.New("it is not UTF-8 text; save it as UTF-8")
 	}
 	file, err := yamlguard.Parse(text, yamlguard.Limits{Tokens: maxTokens})
 	if err != nil {

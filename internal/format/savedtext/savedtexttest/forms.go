@@ -31,6 +31,7 @@ func Refused(text string) []struct{ Saved, Cause string } {
 		{strings.ReplaceAll(text, "\n", "\r"), "line 1 has a carriage return"},
 		{strings.ReplaceAll(text, "\n", "\r\r\n"), "line 1 has a carriage return"},
 		{string(inUTF16(binary.LittleEndian, text)), "UTF-16 without a byte-order mark"},
+		{"```text\n" + text + "\n```\n", "line 1 has a Markdown code fence"},
 		{"\n\ufeff" + text, "line 2 begins with a byte-order mark"},
 	}
 }
