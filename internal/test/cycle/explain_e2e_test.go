@@ -162,7 +162,7 @@ func TestE2EBuildsThatDifferAreExplainedOnceTheirEmbargoIsOver(t *testing.T) {
 			{Letter: "A", SHA256: agreed.Artifacts[0].SHA256, Size: agreed.Artifacts[0].Size, Rebuilders: []string{names[0], names[1], names[4]}},
 			{Letter: "B", SHA256: other.Artifacts[0].SHA256, Size: other.Artifacts[0].Size, Rebuilders: names[2:3]},
 		},
-		Comparisons: []bus.ComparisonOf{{Number: 1, First: "A", Second: "B", Outcome: bus.Compared, MadeBy: names[3], Size: int64(len(text)), Head: "--- a\n+++ b\n [2Jhostile\n"}},
+		Comparisons: []bus.ComparisonOf{{Number: 1, First: "A", Second: "B", Outcome: bus.Compared, MadeBy: names[3], Size: int64(len(text)), Head: "--- a\n+++ b\n [2Jhostile\n", Cause: "There are differences in b."}},
 	}
 	if diff := cmp.Diff(want, d.Files[0]); diff != "" {
 		t.Errorf("differing file (-want +got):\n%s", diff)
