@@ -99,6 +99,9 @@ linters:
     govet:
       enable: [nilness, unusedwrite]
 
+    modernize:
+      disable: [errorsastype, reflecttypeassert, slicesbackward, slicesclip] # go fix of Go 1.26 lacks these
+
     nolintlint:
       require-explanation: true
       require-specific: true

@@ -104,7 +104,7 @@ func (l *localServices) startPostgres(ctx context.Context, s settings.Coordinato
 	if err != nil {
 		return err
 	}
-	l.postgres, err = postgres.StartPostgres(ctx, postgres.PostgresOptions{
+	l.postgres, err = postgres.StartPostgres(ctx, postgres.Options{
 		Dir: filepath.Join(s.State, "postgresql"), Durable: true, Logger: log,
 		Reader: postgres.Reader{Dir: s.Database.ReaderSocket, Database: databaseName, Login: dashboardLogin},
 	})

@@ -244,6 +244,7 @@ func (d *demo) printStates(r *release, before bus.State, status *bus.ReleaseStat
 		case bus.StateSigned:
 			r.signedAfter = d.screen.elapsed()
 			d.screen.good("HSM", "signed %s", words.Count(len(status.Artifacts), "file"))
+		default: // The other states are not in signingStates.
 		}
 	}
 }

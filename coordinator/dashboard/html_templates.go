@@ -228,8 +228,9 @@ func lookOfState(s bus.State) look {
 		return look{"back", "withdrawn", "calm"}
 	case bus.StateStolen:
 		return look{"back", "stolen key", "notice"}
+	default:
+		return look{"dots", string(s), "calm"}
 	}
-	return look{"dots", string(s), "calm"}
 }
 
 func lookOfIndex(state string) look {

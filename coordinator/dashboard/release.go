@@ -391,8 +391,9 @@ func headOf(v *coordinator.View) string {
 		return "Withdrawn"
 	case bus.StateStolen:
 		return "Rests on a stolen key"
+	default:
+		return string(v.State)
 	}
-	return string(v.State)
 }
 
 // sentenceOf returns the sentence that follows the headline. It is the reason that the

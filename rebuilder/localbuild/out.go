@@ -64,7 +64,7 @@ func (m *machine) export(files attest.Artifacts, srcDir string) error {
 	if m.Out == "" {
 		return nil
 	}
-	if err := os.MkdirAll(m.Out, 0o777); err != nil { //nolint:gosec // the user's umask decides
+	if err := os.MkdirAll(m.Out, 0o777); err != nil { // the user's umask decides
 		return fmt.Errorf("--out: %w", err)
 	}
 	for _, a := range files {

@@ -26,7 +26,7 @@ func (m *machine) newOutsideWorkDir(parent string) (string, error) {
 	if err := os.Symlink(dir, filepath.Join(m.scratch, filepath.Base(dir))); err != nil {
 		return "", errors.Join(err, os.Remove(dir))
 	}
-	return dir, os.Chmod(dir, 0o711) //nolint:gosec // others may pass, and not list
+	return dir, os.Chmod(dir, 0o711) // others may pass, and not list
 }
 
 // removeScratch removes the scratch directory, and the work directories that its symlinks

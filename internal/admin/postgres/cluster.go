@@ -72,7 +72,7 @@ func CreateCluster(ctx context.Context, dir string) (*Cluster, error) {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	p, err := StartPostgres(ctx, PostgresOptions{Dir: dir, Durable: true})
+	p, err := StartPostgres(ctx, Options{Dir: dir, Durable: true})
 	if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ const (
 	maxSocketPath = 107
 )
 
-// MaxPostgresDir is the largest length of [PostgresOptions].Dir as an absolute path, in bytes.
+// MaxPostgresDir is the largest length of [Options].Dir as an absolute path, in bytes.
 const MaxPostgresDir = maxSocketPath - len("/"+socketName)
 
 // openDir prepares the cluster directory: it exists, is locked, and belongs to

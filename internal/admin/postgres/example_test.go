@@ -10,7 +10,7 @@ import (
 // Start a private PostgreSQL with one database.
 func Example() {
 	ctx := context.Background()
-	pg, err := postgres.StartPostgres(ctx, postgres.PostgresOptions{Dir: "/var/lib/reprosign/postgres", Durable: true})
+	pg, err := postgres.StartPostgres(ctx, postgres.Options{Dir: "/var/lib/reprosign/postgres", Durable: true})
 	if err != nil {
 		panic(err)
 	}

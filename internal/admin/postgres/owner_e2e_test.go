@@ -32,7 +32,7 @@ func TestE2EKilledOwnerTakesPostgresWithIt(t *testing.T) {
 	testkit.Eventually(t, "the server to end", func() bool { return gone(pid) })
 
 	// The directory is free again, and what was committed is there.
-	pg := start(t, postgres.PostgresOptions{Dir: dir, Durable: true})
+	pg := start(t, postgres.Options{Dir: dir, Durable: true})
 	if got := query(t, pg, "postgres", "SELECT n FROM kept"); got != "5" {
 		t.Errorf("row after the kill: got %q, want 5", got)
 	}
@@ -54,14 +54,14 @@ func TestE2EDirectoryOfAKilledOwnerIsTakenOverOnlyWhenItsServerIsGone(t *testing
 	kill(t, owner)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // do not wait for it
-	_, err = postgres.StartPostgres(ctx, postgres.PostgresOptions{Dir: dir, Durable: true})
+	_, err = postgres.StartPostgres(ctx, postgres.Options{Dir: dir, Durable: true})
 	if err == nil || !strings.Contains(err.Error(), "in use by another process") {
 		t.Errorf("starting beside the old server: got error %v", err)
 	}
 	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	start(t, postgres.PostgresOptions{Dir: dir, Durable: true}) // waits for it
+	start(t, postgres.Options{Dir: dir, Durable: true}) // waits for it
 }
 
 func TestE2EThrowAwayClusterOfAKilledOwnerIsSweptByTheNext(t *testing.T) {
@@ -71,13 +71,13 @@ func TestE2EThrowAwayClusterOfAKilledOwnerIsSweptByTheNext(t *testing.T) {
 	if !ok {
 		t.Fatalf("the owner printed %q", line)
 	}
-	bystander := start(t, postgres.PostgresOptions{}) // sweeps, but not what is in use
+	bystander := start(t, postgres.Options{}) // sweeps, but not what is in use
 	if gone(pid) {
 		t.Fatal("the server of a live owner ended")
 	}
 	kill(t, owner)
 	testkit.Eventually(t, "the server to end", func() bool { return gone(pid) })
-	start(t, postgres.PostgresOptions{})
+	start(t, postgres.Options{})
 	if _, err := os.Stat(data); err == nil {
 		t.Errorf("cluster of the killed owner is still in %s", data)
 	}

@@ -12,7 +12,7 @@ const ownerVariable = "REPROSIGN_BOX_TEST_OWNER"
 
 // runOwner starts PostgreSQL, prints its pid and directory on one line, and waits to be killed.
 func runOwner(dir string) {
-	pg, err := postgres.StartPostgres(context.Background(), postgres.PostgresOptions{Dir: dir, Durable: true})
+	pg, err := postgres.StartPostgres(context.Background(), postgres.Options{Dir: dir, Durable: true})
 	if err != nil {
 		fmt.Println(err)
 		return

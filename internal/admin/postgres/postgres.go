@@ -39,8 +39,8 @@ const (
 	stopTimeout = 30 * time.Second
 )
 
-// PostgresOptions are the settings of a private cluster.
-type PostgresOptions struct {
+// Options are the settings of a private cluster.
+type Options struct {
 	// Dir is the directory of the cluster. Its absolute path can have [MaxPostgresDir] bytes. If
 	// it exists, it must be empty or hold a cluster that this package made, whose data is used
 	// again. If the process runs as root, the directory is given to the user that runs
@@ -86,7 +86,7 @@ type Postgres struct {
 //
 // The error wraps [ErrNoPostgres] if PostgreSQL is not installed. If the server fails, the
 // error ends with the last lines of its output.
-func StartPostgres(ctx context.Context, opts PostgresOptions) (*Postgres, error) {
+func StartPostgres(ctx context.Context, opts Options) (*Postgres, error) {
 	logger := cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	as, err := currentAccount()
 	if err != nil {

@@ -42,7 +42,7 @@ func shortDir(t *testing.T) string {
 	return dir
 }
 
-func start(t *testing.T, opts postgres.PostgresOptions) *postgres.Postgres {
+func start(t *testing.T, opts postgres.Options) *postgres.Postgres {
 	t.Helper()
 	pg, err := postgres.StartPostgres(t.Context(), opts)
 	if err != nil {
@@ -70,7 +70,7 @@ func query(t *testing.T, pg *postgres.Postgres, db, sql string) string {
 
 func TestThrowAwayClusterLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	pg := start(t, postgres.PostgresOptions{})
+	pg := start(t, postgres.Options{})
 	if got := query(t, pg, "postgres", "SHOW fsync; SHOW synchronous_commit; SHOW listen_addresses"); got != "on\noff\n" {
 		t.Errorf("settings: got %q", got)
 	}
@@ -115,7 +115,7 @@ func TestUnusableDirectoriesAreRefused(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			pg, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Dir: test.dir})
+			pg, err := postgres.StartPostgres(t.Context(), postgres.Options{Dir: test.dir})
 			if err == nil {
 				stop(t, pg)
 			}
@@ -139,7 +139,7 @@ func TestRootIsToldWhichDirectoryThePostgresUserCannotPass(t *testing.T) {
 	if err := os.Mkdir(home, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	_, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Dir: filepath.Join(home, "pg")})
+	_, err := postgres.StartPostgres(t.Context(), postgres.Options{Dir: filepath.Join(home, "pg")})
 	if err == nil || !strings.Contains(err.Error(), "cannot enter directory "+home+":") {
 		t.Errorf("got error %v", err)
 	}
@@ -148,7 +148,7 @@ func TestRootIsToldWhichDirectoryThePostgresUserCannotPass(t *testing.T) {
 func TestServerThatFailsIsQuoted(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(shortDir(t), "pg")
-	stop(t, start(t, postgres.PostgresOptions{Dir: dir}))
+	stop(t, start(t, postgres.Options{Dir: dir}))
 	conf, err := os.OpenFile(filepath.Join(dir, "data", "postgresql.conf"), os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -159,7 +159,7 @@ func TestServerThatFailsIsQuoted(t *testing.T) {
 	if err := conf.Close(); err != nil {
 		t.Fatal(err)
 	}
-	_, err = postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Dir: dir})
+	_, err = postgres.StartPostgres(t.Context(), postgres.Options{Dir: dir})
 	if err == nil || !strings.Contains(err.Error(), `unrecognized configuration parameter "no_such_setting"`) {
 		t.Errorf("got error %v", err)
 	}
@@ -169,7 +169,7 @@ func TestStartEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := postgres.StartPostgres(ctx, postgres.PostgresOptions{}); !errors.Is(err, context.Canceled) {
+	if _, err := postgres.StartPostgres(ctx, postgres.Options{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got error %v, want context canceled", err)
 	}
 }
@@ -177,7 +177,7 @@ func TestStartEndsWithItsContext(t *testing.T) {
 func TestAFailedStartIsRecordedUntilAStartSucceeds(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(shortDir(t), "pg")
-	pg := start(t, postgres.PostgresOptions{Dir: dir})
+	pg := start(t, postgres.Options{Dir: dir})
 	control := filepath.Join(dir, "data", "global", "pg_control")
 	testkit.Check(t, pg.Crash())
 	testkit.Check(t, os.Rename(control, control+".away"))

@@ -41,7 +41,7 @@ func dataOf(t *testing.T, major string) string {
 
 func TestDataOfAnAbsentVersionNamesTheVersionToInstall(t *testing.T) {
 	t.Parallel()
-	_, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Dir: dataOf(t, "99")})
+	_, err := postgres.StartPostgres(t.Context(), postgres.Options{Dir: dataOf(t, "99")})
 	if !errors.Is(err, postgres.ErrNoPostgres) {
 		t.Fatalf("got error %v, want ErrNoPostgres", err)
 	}
@@ -54,7 +54,7 @@ func TestDataOfAnAbsentVersionNamesTheVersionToInstall(t *testing.T) {
 
 func TestDataOfARemovedVersionNamesTheCommandThatBringsItBack(t *testing.T) {
 	t.Parallel()
-	_, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Dir: dataOf(t, "14")})
+	_, err := postgres.StartPostgres(t.Context(), postgres.Options{Dir: dataOf(t, "14")})
 	if !errors.Is(err, postgres.ErrNoPostgres) || !strings.Contains(err.Error(), "apt-get install postgresql-14") {
 		t.Errorf("got error %v, want ErrNoPostgres and the command", err)
 	}
@@ -62,7 +62,7 @@ func TestDataOfARemovedVersionNamesTheCommandThatBringsItBack(t *testing.T) {
 
 func TestNamedProgramsOfAnOldVersionArePassedOver(t *testing.T) {
 	t.Setenv("PG_BINDIR", fakePrograms(t, "postgres (PostgreSQL) 14.9 (Debian 14.9-1)"))
-	pg, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{})
+	pg, err := postgres.StartPostgres(t.Context(), postgres.Options{})
 	if err != nil {
 		t.Fatalf("starting with the next set of programs: %v", err)
 	}
@@ -72,7 +72,7 @@ func TestNamedProgramsOfAnOldVersionArePassedOver(t *testing.T) {
 func TestNamedProgramsComeFirst(t *testing.T) {
 	// These claim to be new enough, and then make no cluster.
 	t.Setenv("PG_BINDIR", fakePrograms(t, "postgres (PostgreSQL) 98rc1"))
-	pg, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{})
+	pg, err := postgres.StartPostgres(t.Context(), postgres.Options{})
 	if err == nil {
 		stop(t, pg)
 		t.Fatal("programs outside PG_BINDIR were used")
@@ -84,7 +84,7 @@ func TestNamedProgramsComeFirst(t *testing.T) {
 
 func TestUnreadableVersionIsReported(t *testing.T) {
 	t.Setenv("PG_BINDIR", fakePrograms(t, "BSD make"))
-	_, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Dir: dataOf(t, "99")})
+	_, err := postgres.StartPostgres(t.Context(), postgres.Options{Dir: dataOf(t, "99")})
 	if err == nil || !strings.Contains(err.Error(), `unknown version text "BSD make\n"`) {
 		t.Errorf("got error %v", err)
 	}

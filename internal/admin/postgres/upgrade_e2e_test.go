@@ -27,7 +27,7 @@ exec sleep 600
 
 func TestE2EAClusterStartsAfterItsOwnerWasKilledDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
-	options := postgres.PostgresOptions{Dir: filepath.Join(shortDir(t), "pg"), Durable: true}
+	options := postgres.Options{Dir: filepath.Join(shortDir(t), "pg"), Durable: true}
 	first := start(t, options)
 	query(t, first, "postgres", "CREATE TABLE kept (n int); INSERT INTO kept VALUES (7)")
 	stop(t, first)

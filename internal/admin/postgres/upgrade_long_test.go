@@ -29,7 +29,7 @@ func TestLongAPrivateDatabaseMovesToTheNextVersionByItself(t *testing.T) {
 	}
 	dir := filepath.Join(shortDir(t), "pg")
 	t.Setenv("PG_BINDIR", oldPrograms)
-	before := start(t, postgres.PostgresOptions{Dir: dir, Durable: true})
+	before := start(t, postgres.Options{Dir: dir, Durable: true})
 	if err := before.EnsureDatabase(t.Context(), "reprosign"); err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestLongAPrivateDatabaseMovesToTheNextVersionByItself(t *testing.T) {
 
 	t.Setenv("PG_BINDIR", "")
 	for range 2 { // the second start has nothing to move
-		after := start(t, postgres.PostgresOptions{Dir: dir, Durable: true})
+		after := start(t, postgres.Options{Dir: dir, Durable: true})
 		if got := query(t, after, "reprosign", "SHOW server_version"); !strings.HasPrefix(got, newMajor+".") {
 			t.Errorf("version: got %s, want %s", got, newMajor)
 		}

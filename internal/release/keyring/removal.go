@@ -32,8 +32,8 @@ type Removal struct {
 // for the indexes that stay.
 func Removals(before, after *policy.Policy) (removals []Removal) {
 	for _, t := range signindex.TargetsOf(before, "") {
-		current := ClientKeys(after, t.Name())
-		for _, old := range ClientKeys(before, t.Name()) {
+		current := clientKeys(after, t.Name())
+		for _, old := range clientKeys(before, t.Name()) {
 			var successors []string
 			for _, k := range current {
 				if k.suite == old.suite && k.Use == old.Use {
@@ -55,13 +55,13 @@ type clientKey struct {
 	suite string
 }
 
-// ClientKeys returns the certificates with which the clients of an index verify updates. It
+// clientKeys returns the certificates with which the clients of an index verify updates. It
 // returns nil if p lacks the index.
-func ClientKeys(p *policy.Policy, name signindex.Name) (keys []clientKey) {
+func clientKeys(p *policy.Policy, name signindex.Name) (keys []clientKey) {
 	for _, t := range signindex.TargetsOf(p, "").Filter(func(t signindex.Target) bool { return t.Name() == name }) {
 		for _, s := range p.Suites {
 			for _, c := range s.Certificates {
-				signsIndex := c.Use == policy.UseIndex && signindex.Name{s.Name, c.Index} == name
+				signsIndex := c.Use == policy.UseIndex && signindex.Name{Suite: s.Name, Index: c.Index} == name
 				// dnf and zypper also verify each package.
 				signsPackages := c.Use == policy.UseArtifacts && t.Index.Format == policy.IndexRPM && t.CountsSuite(s.Name)
 				if signsIndex || signsPackages {
@@ -71,6 +71,17 @@ func ClientKeys(p *policy.Policy, name signindex.Name) (keys []clientKey) {
 		}
 	}
 	return keys
+}
+
+// CustomerKeys returns the sorted fingerprints of the certificates with which the clients of
+// an index verify updates.
+func CustomerKeys(p *policy.Policy, name signindex.Name) []string {
+	var fingerprints []string
+	for _, k := range clientKeys(p, name) {
+		fingerprints = append(fingerprints, k.Fingerprint)
+	}
+	slices.Sort(fingerprints)
+	return slices.Compact(fingerprints)
 }
 
 // CheckRemovals returns an error if one of removals would leave clients without updates,

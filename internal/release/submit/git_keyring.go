@@ -181,9 +181,9 @@ func warnOfChangedKeys(p publisher.Progress, tree fs.FS, current *policy.Version
 	}
 	var changed []string
 	for _, x := range suite.Indexes {
-		name := signindex.Name{suiteName, x.Name}
+		name := signindex.Name{Suite: suiteName, Index: x.Name}
 		// No tag builds the keyring package for pacman.
-		if x.Format != policy.IndexPacman && !slices.Equal(customerKeys(&exported, name), customerKeys(&current.Policy, name)) {
+		if x.Format != policy.IndexPacman && !slices.Equal(keyring.CustomerKeys(&exported, name), keyring.CustomerKeys(&current.Policy, name)) {
 			changed = append(changed, "index "+x.Name)
 		}
 	}
@@ -264,14 +264,4 @@ func readCommittedPolicy(tree fs.FS) (policy.Policy, error) {
 		return policy.Policy{}, err
 	}
 	return policy.Parse(trust.Policy.Payload)
-}
-
-// customerKeys returns the sorted fingerprints of the [keyring.ClientKeys] of an index.
-func customerKeys(p *policy.Policy, name signindex.Name) []string {
-	var fingerprints []string
-	for _, k := range keyring.ClientKeys(p, name) {
-		fingerprints = append(fingerprints, k.Fingerprint)
-	}
-	slices.Sort(fingerprints)
-	return slices.Compact(fingerprints)
 }

@@ -79,7 +79,7 @@ func (run *publishRun) adviseOwnIndex(architecture string) string {
 	suite := run.target.Suite
 	database := run.target.PublishedAs(run.format)
 	for _, x := range suite.Indexes {
-		isSibling := x.Name != run.target.Index.Name && signindex.Target{suite, &x}.PublishedAs(run.format) == database
+		isSibling := x.Name != run.target.Index.Name && signindex.Target{Suite: suite, Index: &x}.PublishedAs(run.format) == database
 		if isSibling && x.Architecture == architecture {
 			return run.adviseOwnDirectory(architecture, x.Name)
 		}
@@ -99,6 +99,6 @@ func (run *publishRun) adviseOwnDirectory(architecture, index string) string {
 			args = append(args, file.Path)
 		}
 	}
-	args = append(args, signindex.Name{run.target.Suite.Name, index}.Flags()...)
+	args = append(args, signindex.Name{Suite: run.target.Suite.Name, Index: index}.Flags()...)
 	return fmt.Sprintf("publish for %s in a directory of its own: `%s`", architecture, run.Invocation.Here(args...))
 }

@@ -76,7 +76,7 @@ func (run *publishRun) checkNames(before, next *repoindex.Release) error {
 	}
 	for _, suite := range run.Policy.Suites {
 		for _, index := range suite.Indexes {
-			other := signindex.Target{&suite, &index}
+			other := signindex.Target{Suite: &suite, Index: &index}
 			if index.Format == policy.IndexApt && other.PublishedAs(run.format) == otherName {
 				return failure.Advise(failure.Usagef("the policy publishes %v as %s, so %v cannot have that name too", other.Name(), otherName, run.target.Name()),
 					"choose another name, or have the admins change published_as")

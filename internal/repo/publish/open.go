@@ -82,7 +82,7 @@ func isPublishedAs(c *publisher.Client, n signindex.Name, name string) bool {
 		return false
 	}
 	format, err := indexformat.Lookup(index.Format)
-	return err == nil && signindex.Target{suite, index}.PublishedAs(format) == name
+	return err == nil && signindex.Target{Suite: suite, Index: index}.PublishedAs(format) == name
 }
 
 // openNamed opens the repository that clients know as name, waiting while another process

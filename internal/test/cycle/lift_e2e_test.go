@@ -28,9 +28,9 @@ type sharedLicense struct {
 	badPackage        evidencetest.Package
 }
 
-func newSharedLicense(t *testing.T, o harness.Options) *sharedLicense {
+func newSharedLicense(t *testing.T) *sharedLicense {
 	t.Helper()
-	s := &sharedLicense{Repository: harness.StartRepository(t, attest.IndexReport, o)}
+	s := &sharedLicense{Repository: harness.StartRepository(t, attest.IndexReport, harness.Options{})}
 	s.good = s.release(t, "1.0")
 	s.bad = s.release(t, "2.0")
 	b := withLicense(t, "2.0")
@@ -99,7 +99,7 @@ func (s *sharedLicense) wantIndexWithBadPackage(t *testing.T, number int, state 
 
 func TestE2ELiftingASharedFileLeavesTheBadFileWithdrawn(t *testing.T) {
 	t.Parallel()
-	s := newSharedLicense(t, harness.Options{})
+	s := newSharedLicense(t)
 	license := "LICENSE, SHA-256 " + s.license.String()
 	backdoor := "hello_2.0_amd64.deb, SHA-256 " + s.backdoor.String()
 	good := "hello 1.0 amd64 (stable), release " + s.good.Short() + ", which has LICENSE"
@@ -126,7 +126,7 @@ func TestE2ELiftingASharedFileLeavesTheBadFileWithdrawn(t *testing.T) {
 
 func TestE2ELiftingAReleaseLeavesTheFilesOfAnotherWithdrawn(t *testing.T) {
 	t.Parallel()
-	s := newSharedLicense(t, harness.Options{})
+	s := newSharedLicense(t)
 	s.withdrawBad(t)
 	first, err := s.admins.Lift(t.Context(), s.good.String(), "1.0 is good", s.admins.keys[:1])
 	testkit.Check(t, err)
@@ -137,7 +137,7 @@ func TestE2ELiftingAReleaseLeavesTheFilesOfAnotherWithdrawn(t *testing.T) {
 // A restore between the two signatures can lose the withdrawals that the first admin made.
 func TestE2ETheSecondAdminKeepsWithdrawnWhatTheFirstDidNotName(t *testing.T) {
 	t.Parallel()
-	s := newSharedLicense(t, harness.Options{})
+	s := newSharedLicense(t)
 	q := withdrawal(t, s.bad, attest.RoleAdmin, s.Admins[0])
 	withdrawAndSettle(t, s.Installation, q)
 	approval, err := attest.Approval{
@@ -151,7 +151,7 @@ func TestE2ETheSecondAdminKeepsWithdrawnWhatTheFirstDidNotName(t *testing.T) {
 
 func TestE2EAnAdminWhoDeclinesHasWithdrawnNothing(t *testing.T) {
 	t.Parallel()
-	s := newSharedLicense(t, harness.Options{})
+	s := newSharedLicense(t)
 	s.admins.Confirm = func(context.Context, string) (bool, error) { return false, nil }
 	if _, err := s.admins.withdraw(t, s.bad.String()); err == nil {
 		t.Error("the command reports success")

@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
@@ -53,7 +52,7 @@ func (s *sharedLicense) wantState(t *testing.T, release attest.Digest, want bus.
 
 func TestE2ELiftingAFileOfALostWithdrawalLeavesTheBadFileWithdrawn(t *testing.T) {
 	t.Parallel()
-	s := newSharedLicense(t, harness.Options{})
+	s := newSharedLicense(t)
 	s.loseWithdrawalOfBad(t)
 	s.wantState(t, s.bad, bus.StateWithdrawn)
 	s.wantState(t, s.good, bus.StateWithdrawn)
@@ -80,7 +79,7 @@ func TestE2ELiftingTheReleaseOrTheIDOfALostWithdrawalFreesAllItsFiles(t *testing
 	for _, named := range []string{"release", "ID"} {
 		t.Run(named, func(t *testing.T) {
 			t.Parallel()
-			s := newSharedLicense(t, harness.Options{})
+			s := newSharedLicense(t)
 			lost := s.loseWithdrawalOfBad(t)
 			target := map[string]attest.Digest{"release": s.bad, "ID": lost.ID()}[named]
 
@@ -99,7 +98,7 @@ func TestE2EALaterLiftFreesAFileOfALostWithdrawalWithItsDerivedValue(t *testing.
 	for _, named := range []string{"file", "ID"} {
 		t.Run(named, func(t *testing.T) {
 			t.Parallel()
-			s := newSharedLicense(t, harness.Options{})
+			s := newSharedLicense(t)
 			admin := s.Admins[0]
 			signed := testkit.Must(attest.Withdrawal{Role: attest.RoleAdmin, By: admin.Name(), Release: attest.Digest{1}, Reason: "bad", At: 1}.Seal(admin))
 			w := attest.LostWithdrawal{Statement: signed.Digest(), Role: attest.RoleAdmin, By: admin.Name(), Request: attest.Digest{2}, Signed: signed}

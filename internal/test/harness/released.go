@@ -106,7 +106,7 @@ func (q QuickStart) restoreCluster(t *testing.T, dir string) {
 	testkit.Check(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(elsewhere) })
 
-	postgres, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Dir: elsewhere})
+	postgres, err := postgres.StartPostgres(t.Context(), postgres.Options{Dir: elsewhere})
 	testkit.Check(t, err)
 	RestoreDatabase(t, q.dir, postgres)
 	testkit.Check(t, postgres.Stop())

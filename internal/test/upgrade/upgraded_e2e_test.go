@@ -67,7 +67,7 @@ func upgrade(t *testing.T, then released, today string) *upgraded {
 func (u *upgraded) prepare(t *testing.T, then released, today string) {
 	t.Helper()
 	testkit.Check(t, os.Symlink(today, u.path("bin")))
-	postgres, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Dir: u.path("state/coordinator/postgresql")})
+	postgres, err := postgres.StartPostgres(t.Context(), postgres.Options{Dir: u.path("state/coordinator/postgresql")})
 	testkit.Check(t, err)
 	harness.RestoreDatabase(t, then.dir, postgres)
 	testkit.Check(t, postgres.Stop())

@@ -112,7 +112,7 @@ func Database(t testing.TB, migrate func(dsn string) error) string {
 // crash or restart the server. Commits survive a crash.
 func Postgres(t testing.TB) *postgres.Postgres {
 	t.Helper()
-	postgres, err := postgres.StartPostgres(t.Context(), postgres.PostgresOptions{Durable: true})
+	postgres, err := postgres.StartPostgres(t.Context(), postgres.Options{Durable: true})
 	if err != nil {
 		t.Fatalf("starting PostgreSQL for the test: %v", err)
 	}
@@ -139,7 +139,7 @@ func Address(t testing.TB) string {
 func (c *cluster) running() (*postgres.Postgres, error) {
 	c.start.Do(func() {
 		// Not a test's context: the cluster outlives the test that needs it first.
-		c.postgres, c.err = postgres.StartPostgres(context.Background(), postgres.PostgresOptions{})
+		c.postgres, c.err = postgres.StartPostgres(context.Background(), postgres.Options{})
 	})
 	return c.postgres, c.err
 }
