@@ -84,7 +84,7 @@ check: ## Check formatting, lint, and look for dead code and changes of the Go A
 	lint=$$($(TOOL) -n golangci-lint); CGO_ENABLED=1 $$lint run --allow-parallel-runners $(PKCS11)
 	@deadcode=$$($(TOOL) -n deadcode); out=$$(CGO_ENABLED=1 $$deadcode $(PKCS11)); test -z "$$out" || { echo "$$out"; exit 1; }
 	@# Examples that need a server are compiled but never run.
-	@out=$$($(TOOL) deadcode -test -tags e2e,long,bench,image ./... | sed '/example_test\.go:.* unreachable func: Example$$/d'); test -z "$$out" || { echo "$$out"; exit 1; }
+	@out=$$($(TOOL) deadcode -test -tags e2e,long,bench,image ./... | sed '/example_test\.go:.* unreachable func: Example[A-Za-z]*$$/d'); test -z "$$out" || { echo "$$out"; exit 1; }
 	GO="$(GO)" .ci/api
 	@# Debian's mypy comes first: it finds Debian's package cryptography.
 	PATH="/usr/bin:$$PATH" mypy --strict --no-error-summary --cache-dir=/dev/null examples/python internal/source/project/rules
