@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/admin/approve"
 	"github.com/reprosign/reprosign/internal/admin/policyedit"
@@ -49,10 +49,10 @@ func Recognize(file string) (Document, error) {
 	case approve.Find(file) != nil:
 		return ApprovalDocument, nil
 	}
-	_, err := policyedit.Read(file)
-	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+	if _, err := userfile.ReadText(file, evidence.MaxTrust); err != nil {
 		return 0, failure.New(failure.Usage, err)
 	}
+	_, err := policyedit.Read(file)
 	if errors.Is(err, userfile.ErrDamaged) {
 		return 0, failure.New(failure.Usage, err)
 	}

@@ -73,7 +73,8 @@ func (c Command) CheckFirstArgument() error {
 	if !ok || len(c.Args) == 0 || !isBinary(c.Args[0]) {
 		return nil
 	}
-	return failure.Advise(failure.Usagef("%s is a package or another binary file, not %s", c.Args[0], want.expected), "%s; if it is text, save it as UTF-8", want.advice)
+	err := failure.Usagef("%s is a package or another binary file, not %s", c.Args[0], want.expected)
+	return failure.Advise(failure.Advise(err, "if it is text, save it as UTF-8"), "%s", want.advice)
 }
 
 // explainTextArgument names the expected file if a command that reads a policy or evidence

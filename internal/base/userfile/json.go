@@ -53,7 +53,7 @@ func ReadJSON(path string, limit int64) ([]byte, error) {
 func CanonicalJSON(data []byte) ([]byte, error) {
 	text, err := savedtext.Normalize(data)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", attest.ErrMalformed, err)
+		return nil, damaged(err)
 	}
 	value := jsontext.Value(bytes.TrimSpace(text))
 	if err := checkComplexity(value); err != nil {
@@ -65,8 +65,8 @@ func CanonicalJSON(data []byte) ([]byte, error) {
 	return value, nil
 }
 
-// damaged rewords a syntax error of the decoder. The result quotes no value, because the
-// file may hold a secret.
+// damaged rewords an error in decoding the text or its JSON. The result quotes no value,
+// because the file may hold a secret.
 func damaged(err error) error {
 	cause := attest.CleanReason(savedtext.PlainJSONError(err).Error())
 	return failure.Mark(fmt.Errorf("%w: %s; %s", attest.ErrMalformed, cause, AttachmentAdvice), ErrDamaged)

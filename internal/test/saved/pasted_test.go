@@ -53,7 +53,11 @@ func TestAFileThatAMailHasDamagedIsRefusedWithAdvice(t *testing.T) {
 			f.text[40:],
 		} {
 			testkit.Check(t, os.WriteFile(path, []byte(pasted+"\n"), 0o600))
-			if _, err := f.read(path); !strings.Contains(fmt.Sprint(err), "get it again as an attachment") {
+			want := "get it again as an attachment"
+			if strings.HasPrefix(pasted, "```") {
+				want = "code fence: remove it"
+			}
+			if _, err := f.read(path); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%s %.30q: got %v", f.kind, pasted, err)
 			}
 		}
