@@ -19,7 +19,7 @@ func TestAReleaseFileCannotTakeTheNameOfAnotherIndex(t *testing.T) {
 	}}}
 	run := &publishRun{
 		Client: &publisher.Client{Policy: &policy.Version{Policy: policy.Policy{Suites: suites}}},
-		target: signindex.Target{&suites[0], &suites[0].Indexes[0]},
+		target: signindex.Target{Suite: &suites[0], Index: &suites[0].Indexes[0]},
 		format: testkit.Must(indexformat.Lookup(policy.IndexApt)),
 	}
 	for _, c := range []struct {
