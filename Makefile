@@ -81,7 +81,8 @@ check: ## Check formatting, lint, and look for dead code and changes of the Go A
 	@out=$$($(TOOL) gofumpt -l .); test -z "$$out" || { echo "gofumpt would change:"; echo "$$out"; exit 1; }
 	$(TOOL) golangci-lint run --allow-parallel-runners ./...
 	@# -n names the tool without running it: with cgo, go would compile it again.
-	lint=$$($(TOOL) -n golangci-lint); CGO_ENABLED=1 $$lint run --allow-parallel-runners $(PKCS11)
+	@# With -trimpath, the cached output of cgo can name the files of another checkout.
+	lint=$$($(TOOL) -n golangci-lint); CGO_ENABLED=1 GOFLAGS= $$lint run --allow-parallel-runners $(PKCS11)
 	@deadcode=$$($(TOOL) -n deadcode); out=$$(CGO_ENABLED=1 $$deadcode $(PKCS11)); test -z "$$out" || { echo "$$out"; exit 1; }
 	@# Examples that need a server are compiled but never run.
 	@out=$$($(TOOL) deadcode -test -tags e2e,long,bench,image ./... | sed '/example_test\.go:.* unreachable func: Example[A-Za-z]*$$/d'); test -z "$$out" || { echo "$$out"; exit 1; }
