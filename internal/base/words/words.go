@@ -47,7 +47,8 @@ func Size(n int64) string {
 // tail. Without parts, there are no lines.
 func Fill(lead, hang string, parts []string, tail string, width int) (lines []string) {
 	for _, part := range parts {
-		switch last := len(lines) - 1; {
+		last := len(lines) - 1
+		switch {
 		case last < 0:
 			lines = append(lines, lead+part)
 		case utf8.RuneCountInString(lines[last]+" "+part+tail) <= width:
