@@ -20,9 +20,10 @@ CONDA_TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/reprosign
 PKCS11   := ./cmd/reprosign-pkcs11
 BUILD_PKCS11 = CGO_ENABLED=1 $(GO) build -ldflags "-X main.version=$$(.ci/version)" -o bin/ $(PKCS11)
 
-# Every target compiles as make dist does. So they test what is shipped, and share the build cache.
+# Every target compiles the same machine code as make dist. So they test what is shipped, and share
+# the build cache. Debug information takes a tenth of the compiler's time, and nothing here reads it.
 export CGO_ENABLED := 0
-export GOFLAGS     := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
+export GOFLAGS     := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dwarf=false
 
 .PHONY: help
 help: ## Show this list

@@ -94,7 +94,7 @@ func (u upgradingVendor) releaseGadgetWithItsOldJob(t *testing.T) {
 	t.Helper()
 	source := t.TempDir()
 	harness.Succeed(t, source, nil, "tar", "-xzf", testkit.Path("internal/test/testdata/released", upgradedCommit, "source.tar.gz"))
-	harness.Succeed(t, source, []string{"GOFLAGS=-trimpath"}, "go", "build", harness.NoDebugger, "-o", filepath.Join(u.ci.home, "released")+"/",
+	harness.Succeed(t, source, nil, "go", "build", "-trimpath", harness.NoDebugger, "-o", filepath.Join(u.ci.home, "released")+"/",
 		"./cmd/reprosign", "./cmd/reprosign-rebuilder")
 	u.ci.Run(t, `echo 'exec "/home/released/${0##*/}" "$@"' >>host-tools`)
 
