@@ -21,7 +21,7 @@ func withClock(t *testing.T, g *harness.Guide) string {
 	harness.Succeed(t, "", nil, "go", "run", testkit.Path("internal/test/clock"), clock)
 	linked := testkit.Path("bin/.test-clock") + "/" // kept, so that the next run need not link
 	harness.Succeed(t, "", nil, "go", "build", harness.NoDebugger, "-overlay", filepath.Join(clock, "overlay.json"), "-o", linked, testkit.Path("cmd/..."))
-	harness.Succeed(t, "", nil, "cp", "-R", linked+".", filepath.Join(g.Dir, "bin"))
+	harness.Succeed(t, "", nil, "cp", "-R", "--remove-destination", linked+".", filepath.Join(g.Dir, "bin"))
 	return clock
 }
 

@@ -42,13 +42,16 @@ func hasRaceDetector() bool {
 // kept between runs, because Go links a program again only if its source has changed.
 func link(name, packages string, build ...string) (string, error) {
 	dir := testkit.Path(name) + "/"
-	return dir, runLocked(append(build, NoDebugger, "-o", dir, packages)...)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+	return dir, runLocked(dir, append(build, NoDebugger, "-o", dir, packages)...)
 }
 
-// runLocked runs a command while holding the file lock that protects the directories of
-// [link], which several test processes share.
-func runLocked(args ...string) error {
-	if out, err := exec.Command("flock", append([]string{testkit.Path("cmd")}, args...)...).CombinedOutput(); err != nil {
+// runLocked runs a command while holding the file lock of dir, a directory of [link] that
+// several test processes share.
+func runLocked(dir string, args ...string) error {
+	if out, err := exec.Command("flock", append([]string{dir}, args...)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%q: %w\n%s", args, err, out)
 	}
 	return nil
@@ -56,13 +59,17 @@ func runLocked(args ...string) error {
 
 // copyPrograms calls build, and copies a program from the resulting directory into dir.
 // what is the program's name, or "." for all programs.
+//
+// The programs have 200 MB, so within one file system the copies are hard links. A test that
+// replaces a program must remove it first.
 func copyPrograms(t *testing.T, build func() (string, error), what, dir string) {
 	t.Helper()
 	linked, err := build()
 	testkit.Check(t, err)
 	// Copy in a subprocess. If this process wrote the file, a child that another test forks
 	// could inherit the descriptor, and executing the file would fail.
-	testkit.Check(t, runLocked("sh", "-euc", `mkdir -p "$1" && cp -R "$0" "$1"`, linked+what, dir))
+	const script = `mkdir -p "$1"; cp -R --remove-destination --link "$0" "$1" || cp -R --remove-destination "$0" "$1"`
+	testkit.Check(t, runLocked(linked, "sh", "-euc", script, linked+what, dir))
 }
 
 // BuildCommand builds reprosign into a directory, and returns its path.
