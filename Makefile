@@ -76,6 +76,10 @@ sign-image: ## As root: check and sign that system: make sign-image ROOT_HASH=HA
 	@.ci/setup image
 	@.ci/image sign image
 
+# The linters and the compiler trade memory for time, up to a limit.
+check: export GOGC       := 400
+check: export GOMEMLIMIT := 6GiB
+
 .PHONY: check
 check: ## Check formatting, lint, and look for dead code and changes of the Go API
 	@.ci/setup check
