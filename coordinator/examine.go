@@ -12,6 +12,7 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/retry"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/repo/served"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -89,7 +90,7 @@ func (e *Examiner) publicFindings(ctx context.Context) []health.Finding {
 	if health.ReplicaWorks(findings, health.RoleCoordinator) {
 		health.Tolerate(findings, health.RoleCoordinator)
 	}
-	return health.WithoutDetails(findings)
+	return health.WithoutDetails(served.WithoutAddresses(findings))
 }
 
 // ownFindings returns the findings that need no request to another process.

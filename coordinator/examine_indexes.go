@@ -11,8 +11,10 @@ import (
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/repo/indexhealth"
+	"github.com/reprosign/reprosign/internal/repo/served"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -21,14 +23,24 @@ import (
 // examination reports its result.
 const searchWait = time.Second
 
-// examineIndexes reports on the last signed version of each index: when it expires, whether
-// its key is still in the policy, which of its packages have since been withdrawn or had
-// their signing key revoked, and which released software it lacks.
+// examineIndexes reports on the last signed version of each index: whether its host has it,
+// when it expires, whether its key is still in the policy, which of its packages have since
+// been withdrawn or had their signing key revoked, and which released software it lacks.
 func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error) {
-	indexes, err := currentIndexes(ctx, e.config.Store, e.config.Trust)
+	signed, err := currentIndexes(ctx, e.config.Store, e.config.Trust)
 	if err != nil {
 		return nil, err
 	}
+	hosts, err := e.config.Store.HostRecords(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// Clients do not get the index of a backup, so its faults would lead to wrong advice.
+	indexes := slices.DeleteFunc(slices.Clone(signed), func(x currentIndex) bool {
+		host := hostOf(hosts, bus.IndexName{Suite: x.Suite, Index: x.Index})
+		return served.Compare(host.Served, host.Last) == served.Ahead
+	})
+
 	// Start all searches for withdrawn and revoked packages before waiting for any.
 	// Replacing e.searches drops those of indexes that are no longer current.
 	searches := map[attest.Digest]*stoppedSearch{}
@@ -43,9 +55,10 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 	waiting, cancel := context.WithTimeout(ctx, searchWait)
 	defer cancel()
 	newest := &e.config.Trust.Newest().Policy
-	var findings []health.Finding
+	findings := served.Findings(newest, hosts)
 	for _, x := range indexes {
 		repository := indexhealth.Repository{Suite: x.Suite, Index: x.Index}
+		remote := hostOf(hosts, bus.IndexName(repository)).Remote
 		if !x.ValidUntil.IsZero() {
 			findings = append(findings, indexhealth.OfExpiry(repository, x.Date, x.ValidUntil, time.Now()))
 		}
@@ -61,7 +74,7 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 			findings = append(findings, indexhealth.OfUnread(repository, err))
 		}
 		if len(listed.withdrawn) > 0 {
-			finding, err := e.examineWithdrawn(ctx, repository, listed, newest)
+			finding, err := e.examineWithdrawn(ctx, repository, remote, listed, newest)
 			if err != nil {
 				return nil, err
 			}
@@ -71,13 +84,13 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 			findings = append(findings, indexhealth.OfRevokedPackages(repository, listed.revoked))
 		}
 	}
-	return append(findings, e.examineProducts(waiting, newest, indexes)...), nil
+	return append(findings, e.examineProducts(waiting, newest, signed)...), nil
 }
 
 // examineWithdrawn returns the finding about the withdrawn packages that an index still
 // lists. If a key signed one of the withdrawals after it was stolen, the finding blames the
-// thief.
-func (e *Examiner) examineWithdrawn(ctx context.Context, r indexhealth.Repository, listed stoppedPackages, newest *policy.Policy) (health.Finding, error) {
+// thief. remote is the address of the index's host, or "".
+func (e *Examiner) examineWithdrawn(ctx context.Context, r indexhealth.Repository, remote string, listed stoppedPackages, newest *policy.Policy) (health.Finding, error) {
 	withdrawals, err := e.config.Store.WithdrawalsCovering(ctx, listed.withdrawnFiles)
 	if err != nil {
 		return health.Finding{}, err
@@ -92,7 +105,7 @@ func (e *Examiner) examineWithdrawn(ctx context.Context, r indexhealth.Repositor
 			return indexhealth.OfPackagesWithdrawnByThief(r, listed.withdrawn, stolen.Key), nil
 		}
 	}
-	return indexhealth.OfWithdrawnPackages(r, listed.withdrawn, countIndexes(newest) > 1), nil
+	return indexhealth.OfWithdrawnPackages(r, listed.withdrawn, indexhealth.FlagsFor(newest, r), remote), nil
 }
 
 // allCertificatesRemoved reports whether p no longer lists any of fingerprints as a
@@ -104,13 +117,6 @@ func allCertificatesRemoved(fingerprints []string, p *policy.Policy, r indexheal
 	}
 	hasSigned := func(c policy.Certificate) bool { return slices.Contains(fingerprints, c.Fingerprint) }
 	return !slices.ContainsFunc(suite.IndexCertificates(r.Index), hasSigned)
-}
-
-func countIndexes(p *policy.Policy) (count int) {
-	for i := range p.Suites {
-		count += len(p.Suites[i].Indexes)
-	}
-	return count
 }
 
 // searchTimeout bounds the search in one index.

@@ -14,6 +14,7 @@ import (
 	"github.com/reprosign/reprosign/internal/release/pkgstatus"
 	"github.com/reprosign/reprosign/internal/release/search"
 	"github.com/reprosign/reprosign/internal/repo/indexrecord"
+	"github.com/reprosign/reprosign/internal/repo/served"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -415,6 +416,12 @@ type Store interface {
 	LastSignedIndex(ctx context.Context, suite, index string) (attest.Digest, error)
 	// LastSignedIndexes returns the decision about the last signed version of each index.
 	LastSignedIndexes(ctx context.Context) ([]*attest.Envelope, error)
+	// NoteUpload records that an index is on its way to its host, or has arrived there. An
+	// arrival is never taken back.
+	NoteUpload(ctx context.Context, u served.Upload) error
+	// HostRecords returns the record of each index whose host a restore has read, or for whose
+	// last signed version an upload is noted.
+	HostRecords(ctx context.Context) ([]bus.HostRecord, error)
 	// IndexSigners returns the fingerprints of the certificates that have signed the index of a decision.
 	IndexSigners(ctx context.Context, decision attest.Digest) ([]string, error)
 	// VotesOf returns, for each log index in entries, the decision at that index with the

@@ -3236,6 +3236,20 @@ GRANT UPDATE(file_name) ON TABLE reprosign.index_spans TO reprosign_coordinator;
 GRANT UPDATE(left_leaf) ON TABLE reprosign.index_spans TO reprosign_coordinator;
 GRANT UPDATE(keep) ON TABLE reprosign.index_spans TO reprosign_coordinator;
 
+CREATE TABLE reprosign.index_uploads (
+    suite text NOT NULL,
+    index text NOT NULL,
+    request reprosign.sha256_digest NOT NULL,
+    remote text NOT NULL,
+    has_arrived boolean NOT NULL,
+    decided_at timestamp with time zone,
+    lost text[] NOT NULL,
+    noted_at timestamp with time zone DEFAULT now() NOT NULL
+);
+ALTER TABLE ONLY reprosign.index_uploads
+    ADD CONSTRAINT index_uploads_pkey PRIMARY KEY (suite, index, request);
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE reprosign.index_uploads TO reprosign_coordinator;
+
 CREATE TABLE reprosign.log_disproof (
     id integer NOT NULL,
     shown_by text NOT NULL,

@@ -14,13 +14,16 @@ import (
 // logLost adds to the log what a restore from a backup would otherwise lose: the file names
 // that were signed, the withdrawals and the key revocations from after the backup. It reads
 // them from the directory of policyFile, where reprosign restore has stored those that it
-// could find.
+// could find. It also records which indexes the restore has found on their hosts.
 func logLost(ctx context.Context, coord *coordinator.Coordinator, policyFile string) error {
 	lost, err := lostnames.ReadLost(filepath.Dir(policyFile))
 	if err != nil {
 		return err
 	}
 	if err := logCarriedRevocations(ctx, coord.API(), filepath.Dir(policyFile)); err != nil {
+		return err
+	}
+	if err := coord.RecordRestoredHosts(ctx, filepath.Dir(policyFile)); err != nil {
 		return err
 	}
 	return coord.LogLost(ctx, lost)

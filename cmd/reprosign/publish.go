@@ -14,7 +14,7 @@ import (
 
 func (a *app) publishCommand() *cobra.Command {
 	var signFlags indexSignFlags
-	var publication publish.Publication
+	var change publish.Change
 	var output string
 	var prune time.Duration
 	var yes bool
@@ -93,14 +93,14 @@ reprosign trust export --url writes a .repo file.`,
 			if !cmd.Flags().Changed("remote") {
 				return cobra.MinimumNArgs(1)(cmd, args)
 			}
-			_, err := remote.Parse(publication.Remote)
+			_, err := remote.Parse(change.Remote)
 			return err
 		},
 		PreRun: func(cmd *cobra.Command, _ []string) {
-			// --prune 0 deletes files at once, so only a nil publication.Prune can mean
+			// --prune 0 deletes files at once, so only a nil change.Prune can mean
 			// that the flag is absent.
 			if cmd.Flags().Changed("prune") {
-				publication.Prune = &prune
+				change.Prune = &prune
 			}
 		},
 		RunE: a.runE(func(ctx context.Context, args []string) error {
@@ -112,39 +112,39 @@ reprosign trust export --url writes a .repo file.`,
 			defer a.watchHealth(ctx, c.Conn)()
 			// The arguments are the files to add. Without --remote, the directory of the
 			// repository comes first.
-			publication.Add = args
-			if publication.Remote == "" {
-				publication.Dir = args[0]
-				publication.Add = args[1:]
+			change.Add = args
+			if change.Remote == "" {
+				change.Dir = args[0]
+				change.Add = args[1:]
 			}
-			publication.Name = signFlags.name
-			publication.Confirm = a.confirmFunc(yes)
-			publication.AcceptsLosses = yes
-			// PublishAll reports no result if no index needed a change.
+			change.Name = signFlags.name
+			change.Confirm = a.confirmFunc(yes)
+			change.AcceptsLosses = yes
+			// Run reports no result if no index needed a change.
 			hasResult := false
 			printer := indexPrinter{app: a, output: output}
 			defer printer.flush()
-			err = publish.All(ctx, c, publication, func(result *signindex.Result) error {
+			err = publish.Run(ctx, c, change, func(result *signindex.Result) error {
 				hasResult = true
 				return printer.print(result)
 			})
 			switch {
 			case hasResult || err != nil:
-			case publication.Remote != "":
-				a.Donef("%s needs no new index; only the evidence for clients was updated, where necessary", publication.Remote)
+			case change.Remote != "":
+				a.Donef("%s needs no new index; only the evidence for clients was updated, where necessary", change.Remote)
 			default:
-				a.Donef("%s lists these packages already; only the evidence for clients was updated, where necessary", publication.Dir)
+				a.Donef("%s lists these packages already; only the evidence for clients was updated, where necessary", change.Dir)
 			}
 			return err
 		}),
 	}
-	cmd.Flags().StringVar(&publication.Remote, "remote", "", "`address` of the repository in place of DIR: a bucket of rclone as NAME:PATH, or a branch as git+URL#BRANCH:PATH")
-	cmd.Flags().StringArrayVar(&publication.Remove, "remove", nil, "package file to remove; may be given several times")
-	cmd.Flags().StringArrayVar(&publication.Fields, "field", nil, "NAME=VALUE for the Release file, such as Origin=Example; later runs keep it; may be given several times")
-	cmd.Flags().StringVar(&publication.Keep, "keep", "", "list the newest `N` versions of each deb or rpm, or all; later runs remember it (in a new repository 1, or 5 with --remote)")
+	cmd.Flags().StringVar(&change.Remote, "remote", "", "`address` of the repository in place of DIR: a bucket of rclone as NAME:PATH, or a branch as git+URL#BRANCH:PATH")
+	cmd.Flags().StringArrayVar(&change.Remove, "remove", nil, "package file to remove; may be given several times")
+	cmd.Flags().StringArrayVar(&change.Fields, "field", nil, "NAME=VALUE for the Release file, such as Origin=Example; later runs keep it; may be given several times")
+	cmd.Flags().StringVar(&change.Keep, "keep", "", "list the newest `N` versions of each deb or rpm, or all; later runs remember it (in a new repository 1, or 5 with --remote)")
 	cmd.Flags().BoolVar(&yes, "yes", false, "accept the changes that need a confirmation, and do not ask at a terminal")
-	cmd.Flags().BoolVar(&publication.Supersede, "supersede", false, "continue from DIR even if it lacks the last signed index, and undo the changes of that index")
-	cmd.Flags().BoolVar(&publication.Restore, "restore", false, "first bring DIR back to what the last signed index lists, with files from the server")
+	cmd.Flags().BoolVar(&change.Supersede, "supersede", false, "continue from DIR even if it lacks the last signed index, and undo the changes of that index")
+	cmd.Flags().BoolVar(&change.Restore, "restore", false, "first bring DIR back to what the last signed index lists, with files from the server")
 	durationFlag(cmd, &prune, "prune", 0, "delete package files that no index has listed for this long, such as 7d")
 	cmd.Flags().Lookup("prune").DefValue = "" // without the flag, nothing is deleted
 	signFlags.define(cmd)

@@ -84,6 +84,8 @@ func (p repositoriesPage) Looks(v coordinator.IndexView) []look {
 	var faults []look
 	for _, f := range p.findings {
 		switch {
+		case f.Topic == health.Index && f.Name == repository.HostName():
+			faults = append(faults, look{"back", "not what clients get", "notice"})
 		case repository.IsWithdrawal(f):
 			faults = append(faults, look{"back", "lists a withdrawn package", "notice"})
 		case repository.IsRevocation(f):

@@ -213,7 +213,7 @@ func TestLongAVendorsPagesAreReadableInABrowser(t *testing.T) {
 	now := time.Now()
 	testkit.Check(t, h.writer.PublishFindings(t.Context(), []health.Finding{
 		indexhealth.OfExpiry(repository, attest.At(now)-9000, attest.At(now)-1000, now),
-		indexhealth.OfWithdrawnPackages(repository, []indexhealth.ListedPackage{{Name: "tools", Version: "2.0", File: "tools_2.0_all.deb"}}, false),
+		indexhealth.OfWithdrawnPackages(repository, []indexhealth.ListedPackage{{Name: "tools", Version: "2.0", File: "tools_2.0_all.deb"}}, nil, ""),
 	}))
 	w, rules := startBrowser(t), axe(t)
 	for name, path := range map[string]string{"home": "/", "suite": "/suites/stable", "package": "/packages/hello", "indexes": "/indexes"} {

@@ -16,6 +16,7 @@ const checkTimeout = MaxAPITime - 5*time.Second
 type SubmitAPI interface {
 	DeliveryAPI
 	RebuiltAPI
+	ServedAPI
 
 	// Submit verifies and stores a release request. It is called only with a non-nil
 	// q.Request. q.Claim and q.Files are optional.
@@ -51,6 +52,10 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 		r = q.Rebuilt.dispatch(ctx, api, publisher)
 	case q.SignedIndex != nil:
 		r.Data, r.Error = api.DownloadIndexPiece(ctx, publisher, *q.SignedIndex)
+	case q.Upload != nil:
+		r.Error = api.ReportUpload(ctx, publisher, *q.Upload)
+	case q.Host != nil:
+		r.Host, r.Error = api.HostRecord(ctx, publisher, *q.Host)
 	default:
 		r = api.Submit(ctx, publisher, q)
 	}
@@ -60,7 +65,8 @@ func (q SubmitRequest) Dispatch(ctx context.Context, api SubmitAPI, publisher st
 // check returns an error unless q selects exactly one operation, and stays within that
 // operation's limits. Claim, Files and Urgent may only accompany Request.
 func (q SubmitRequest) check() *Error {
-	fieldsSet := countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil, q.Deliver != nil, q.Download != nil, q.Rebuilt != nil, q.SignedIndex != nil)
+	fieldsSet := countTrue(q.Request != nil, q.Policy != nil, q.Index != nil, q.Piece != nil, q.Deliver != nil, q.Download != nil, q.Rebuilt != nil, q.SignedIndex != nil,
+		q.Upload != nil, q.Host != nil)
 	switch {
 	case fieldsSet != 1 || (q.Claim != nil || q.Files != nil || q.Urgent) && q.Request == nil:
 		return Errorf(KindInvalid, "expected exactly one of: a release request, a policy, a repository index, a piece of a file, a request for artifacts or for a piece of one")

@@ -150,6 +150,9 @@ type SubmitRequest struct {
 	Rebuilt *RebuiltRequest `json:"rebuilt,omitzero"`
 	// SignedIndex is alone too, see [Conn.OpenIndexFile].
 	SignedIndex *IndexPiece `json:"signedIndex,omitzero"`
+	// Upload and Host are each alone too, see [ServedAPI].
+	Upload *Upload    `json:"upload,omitzero"`
+	Host   *IndexName `json:"host,omitzero"`
 }
 
 // ListEnded stands in place of a state in a [ListRequest]. It selects the requests that have ended
@@ -169,6 +172,7 @@ type SubmitReply struct {
 	Delivery *Delivery       `json:"delivery,omitzero"` // answers Deliver
 	Data     []byte          `json:"data,omitempty"`    // answers Download, and Rebuilt with a piece
 	Rebuilt  []RebuiltFile   `json:"rebuilt,omitempty"` // answers Rebuilt
+	Host     HostRecord      `json:"host,omitzero"`     // answers Host
 	Error    *Error          `json:"error,omitzero"`
 }
 

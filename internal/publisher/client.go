@@ -32,6 +32,8 @@ type Client struct {
 	Deadline time.Time
 	// RemoteTimeout limits each transfer from or to a bucket or a Git branch, unless it is zero.
 	RemoteTimeout time.Duration
+	// Clock dates the indexes that the client writes. Nil stands for the system's clock.
+	Clock Clock
 	// AwaitPackages makes the client request an index again, until Deadline, while the
 	// index is refused because of packages that it may not list.
 	AwaitPackages bool
@@ -67,3 +69,19 @@ func (c *Client) Poll(ctx context.Context, try func() (reason string, err error)
 		}
 	}
 }
+
+// A Clock tells the time, and lets time pass.
+type Clock interface {
+	Now() time.Time
+	// Sleep returns after d, or with the error of ctx. It returns at once unless d is positive.
+	Sleep(ctx context.Context, d time.Duration) error
+}
+
+// SystemClock is the [Clock] of the machine.
+type SystemClock struct{}
+
+// Now implements [Clock].
+func (SystemClock) Now() time.Time { return time.Now() }
+
+// Sleep implements [Clock].
+func (SystemClock) Sleep(ctx context.Context, d time.Duration) error { return retry.Sleep(ctx, d) }

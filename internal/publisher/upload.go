@@ -52,24 +52,15 @@ func RepositoryFilesOf(files []File) (named []bus.RepositoryFile) {
 	return named
 }
 
-// SendWithFiles calls send, which sends a request to the coordinators and returns the digests
-// of the files that they lack. It uploads the matching elements of files and calls send
-// again, until nothing is missing. It fails if files are still missing after uploadAttempts
-// uploads.
-func (c *Client) SendWithFiles(ctx context.Context, files []File, send func() (missing []attest.Digest, err error)) error {
-	for uploads := 0; ; uploads++ {
-		missing, err := send()
-		if err != nil || len(missing) == 0 {
-			return err
-		}
-		if uploads == uploadAttempts {
-			err := fmt.Errorf("%d of %d uploaded files are still missing at the coordinators", len(missing), len(files))
-			return failure.Advise(err, "run the command again")
-		}
-		if err := c.Upload(ctx, SelectFiles(files, missing)); err != nil {
-			return err
-		}
+// UploadMissing uploads those of files whose digests the coordinators have reported as missing
+// for a request. The caller then sends the request again. uploads is the number of earlier
+// calls for this request. UploadMissing fails if that has reached uploadAttempts.
+func (c *Client) UploadMissing(ctx context.Context, files []File, missing []attest.Digest, uploads int) error {
+	if uploads == uploadAttempts {
+		err := fmt.Errorf("%d of %d uploaded files are still missing at the coordinators", len(missing), len(files))
+		return failure.Advise(err, "run the command again")
 	}
+	return c.Upload(ctx, SelectFiles(files, missing))
 }
 
 // SelectFiles returns the files whose SHA-256 is in digests.

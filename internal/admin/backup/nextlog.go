@@ -136,6 +136,9 @@ func (o RestoreOptions) beginNextLog(ctx context.Context, r *Restored, adminDSNF
 	if err := o.carryOver(ctx, r, db, chain); err != nil {
 		return err
 	}
+	if err := o.recordHosts(r, chain); err != nil {
+		return err
+	}
 	if err := recordDropped(r); err != nil {
 		return err
 	}

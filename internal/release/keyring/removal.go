@@ -134,7 +134,7 @@ func checkKeyRemoval(ctx context.Context, c *publisher.Client, r Removal) error 
 		return nil
 	}
 	delivers := func(e repoindex.Entry, fingerprint string) bool {
-		return x.Cache.Provides(x.Content, e, signingkey.ProvidedName(fingerprint))
+		return x.Provisions.Provides(e, signingkey.ProvidedName(fingerprint))
 	}
 	if r.isPrepared(newestVersions(x.Packages, format), delivers) {
 		return nil

@@ -105,11 +105,13 @@ func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, cl
 		return Submitted{}, err
 	}
 	files = distinct(files)
-	var reply bus.SubmitReply
-	err = c.SendWithFiles(ctx, files, func() (missing []attest.Digest, err error) {
-		reply, err = c.send(ctx, bus.SubmitRequest{Request: sealed, Claim: claim, Files: publisher.RepositoryFilesOf(files)})
-		return reply.Missing, err
-	})
+	q := bus.SubmitRequest{Request: sealed, Claim: claim, Files: publisher.RepositoryFilesOf(files)}
+	reply, err := c.send(ctx, q)
+	for uploads := 0; err == nil && len(reply.Missing) > 0; uploads++ {
+		if err = c.UploadMissing(ctx, files, reply.Missing, uploads); err == nil {
+			reply, err = c.send(ctx, q)
+		}
+	}
 	if bus.KindOf(err) == bus.KindDenied && c.isLeftOutOf(statement.Suite) {
 		return Submitted{}, failure.Advise(err, leftOutAdvice, statement.Suite, c.Name)
 	}

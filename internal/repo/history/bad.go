@@ -131,10 +131,10 @@ func (j *jointChoice) addLastRelease(q Request, withName []*choice) error {
 func (j *jointChoice) addReplaced(q Request, namedBad []indexFile) error {
 	own := j.choices[q.Index]
 	wanted := own.spanFor(*q.File)
-	// For each index, find the higher version that the wanted release replaces. If there is
-	// none and an admin has withdrawn the index's last release, an earlier run has already
-	// rolled that index back. In the other indexes, the wanted release is represented by
-	// its followers: the files of that release that those indexes can offer.
+	// For each index, find the higher version that the wanted release replaces. If an admin
+	// has withdrawn the index's last release, an earlier run has begun to roll that index
+	// back. In the other indexes, the wanted release is represented by its followers: the
+	// files of that release that those indexes can offer.
 	var replaced, rolledBack []indexFile
 	for _, c := range j.choices {
 		files := []Span{wanted}
@@ -143,7 +143,8 @@ func (j *jointChoice) addReplaced(q Request, namedBad []indexFile) error {
 		}
 		if last := c.findHigherOffer(files); last != nil {
 			replaced = append(replaced, indexFile{last.File, c})
-		} else if last, _ := c.signed.findLastRelease(q.Name); last != nil && c.Withdrawn[last.SHA256] == WithdrawnByAdmin {
+		}
+		if last, _ := c.signed.findLastRelease(q.Name); last != nil && c.Withdrawn[last.SHA256] == WithdrawnByAdmin {
 			rolledBack = append(rolledBack, indexFile{last.File, c})
 		}
 	}
@@ -154,9 +155,14 @@ func (j *jointChoice) addReplaced(q Request, namedBad []indexFile) error {
 	if len(namedBad) > 0 {
 		return j.checkNotOvertaken(q, replaced, namedBad)
 	}
-	// If an earlier run was interrupted between two indexes, its bad release must stay the
-	// bad release, so the indexes that are already rolled back count too.
-	bad, err := j.findLatest(q, slices.Concat(replaced, rolledBack))
+	// The bad release of an earlier run must stay the bad release, even if that run was
+	// interrupted between two indexes, or if its files were removed by hand since.
+	isBelowRolledBack := func(offer indexFile) bool {
+		return slices.ContainsFunc(rolledBack, func(last indexFile) bool {
+			return last.index == offer.index && offer.index.CompareSources(offer.File, last.File) < 0
+		})
+	}
+	bad, err := j.findLatest(q, slices.Concat(slices.DeleteFunc(replaced, isBelowRolledBack), rolledBack))
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
 
@@ -31,6 +33,26 @@ func (r Repository) expiryName() string    { return r.Suite + "/" + r.Index }
 func (r Repository) withdrawnName() string { return r.expiryName() + "/withdrawn" }
 func (r Repository) revokedName() string   { return r.expiryName() + "/revoked" }
 func (r Repository) keyName() string       { return r.expiryName() + "/key" }
+
+// HostName returns the name of the finding that the host of r lacks the last signed index.
+func (r Repository) HostName() string { return r.expiryName() + "/host" }
+
+// FlagsFor returns the flags with which publish and rollback select the repository of r among
+// the indexes of p. They include the index that shares its directory, so that one command
+// serves both apt and dnf.
+func FlagsFor(p *policy.Policy, r Repository) []string {
+	var flags []string
+	for _, suite := range p.Suites {
+		switch indexes := suite.Indexes; {
+		case suite.Name != r.Suite && len(indexes) > 0:
+			flags = []string{"--suite", r.Suite}
+		case suite.Name != r.Suite || len(indexes) == 1:
+		case len(indexes) != 2 || !indexformat.CanShareDirectory(indexes[0].Format, indexes[1].Format):
+			return []string{"--suite", r.Suite, "--index", r.Index}
+		}
+	}
+	return flags
+}
 
 // OfExpiry returns a finding about the expiry of a signed index, given its fields Date and
 // Valid-Until.
@@ -65,9 +87,9 @@ type ListedPackage struct {
 }
 
 // OfWithdrawnPackages returns the finding that the last signed index still lists the given
-// withdrawn packages. Set oneOfSeveral if there are other indexes too; the suggested
-// rollback command then names the suite and the index.
-func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bool) health.Finding {
+// withdrawn packages. The suggested commands have flags, which come from [FlagsFor], and
+// remote, the address of the repository, unless that is empty.
+func OfWithdrawnPackages(r Repository, packages []ListedPackage, flags []string, remote string) health.Finding {
 	named := packages[:min(len(packages), maxNamedPackages)]
 	var versions, names, removals []string
 	for _, p := range named {
@@ -75,7 +97,8 @@ func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bo
 		if p.Irregular {
 			continue
 		}
-		names = appendIfNew(names, p.Name)
+		// A bare name would stand for the last release, which may be the fix.
+		names = appendIfNew(names, p.Name+"="+p.Version)
 		removals = append(removals, "--remove", path.Base(p.File))
 	}
 	if more := len(packages) - len(named); more > 0 {
@@ -89,17 +112,18 @@ func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bo
 	if len(names) > 0 {
 		// Put all packages into one command, because any package left over would block the
 		// next index.
-		rollback := slices.Concat([]string{"rollback"}, names)
-		if oneOfSeveral {
-			rollback = append(rollback, "--suite", r.Suite, "--index", r.Index)
-		}
+		rollback := slices.Concat([]string{"rollback"}, names, flags)
 		removal := slices.Concat([]string{"publish", "DIR"}, removals)
+		if remote != "" {
+			rollback = append(rollback, "--remote", remote)
+			removal = slices.Concat([]string{"publish", "--remote", remote}, removals)
+		}
 		var commands words.Invocation
 		advice = fmt.Sprintf("an admin goes back to the previous version with `%s`; or the publisher removes the package with `%s`, or with the repository's own tool",
 			commands.Elsewhere(rollback...), commands.Elsewhere(removal...))
 	}
 	return health.Finding{
-		Level: health.Warning, Topic: health.Index, Name: r.withdrawnName(),
+		Level: health.Warning, Topic: health.Index, Name: r.withdrawnName(), Detail: remote,
 		Text:   fmt.Sprintf("the last signed index %v still lists %s, which %s withdrawn", r, words.And(versions), were),
 		Advice: "clients can install such a package until a new index is published; " + advice,
 	}
@@ -110,7 +134,7 @@ func OfWithdrawnPackages(r Repository, packages []ListedPackage, oneOfSeveral bo
 // thief's work, so the advice is to review the withdrawals.
 func OfPackagesWithdrawnByThief(r Repository, packages []ListedPackage, stolen attest.VerifierKey) health.Finding {
 	var commands words.Invocation
-	finding := OfWithdrawnPackages(r, packages, false)
+	finding := OfWithdrawnPackages(r, packages, nil, "")
 	finding.Advice = fmt.Sprintf("the key of %s is declared stolen, and has signed such a withdrawal, so the package may be good; "+
 		"`%s` lists the key's withdrawals, and shows how the admins lift them (docs/operate/stolen-key.md#a-thiefs-withdrawals)",
 		stolen.Name(), commands.Elsewhere("list", "--rests-on", stolen.String()))

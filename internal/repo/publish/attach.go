@@ -26,6 +26,7 @@ import (
 	"github.com/reprosign/reprosign/internal/format/rpmfile"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/release/download"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -51,61 +52,58 @@ func (s *scratchDirectory) remove() {
 	}
 }
 
-// attacher holds the state of one call of [publishRun.attachSignatures].
+// attacher holds the state of one call of [Edit.attachSignatures].
 type attacher struct {
-	*publishRun
+	*Edit
+
+	signatures headerSignatures
 
 	scratch     *scratchDirectory
-	currentKeys []string                          // fingerprints of the certificates that sign files under the newest policy
-	listed      map[attest.Digest]repoindex.Entry // verified entries of the last signed index, by digest of the built file
+	currentKeys []string                           // fingerprints of the certificates that sign files under the newest policy
+	listed      map[attest.Digest]*repoindex.Entry // verified entries of the last signed index, by digest of the built file
 
 	signedByOthers []string // the new files that another program has signed
 	signedLong     []string // the new files whose signature old versions of rpm cannot read
 	signedRetired  []string // the files that no current certificate has signed
 }
 
-// attachSignatures replaces each rpm package in run.request.Add with the file that clients
+// attachSignatures replaces the path of each rpm in e.packages with the file that clients
 // will download. An rpm carries its signature inside, but rebuilders build it unsigned, and
 // the signer's signature over its header comes with the release's evidence.
 // attachSignatures embeds that signature in a copy in scratch, unless a suitable file
 // exists already. The copy has the file name from the decision, and the signature of a
 // current key if the release has one.
-//
-// It keeps the user's paths in run.request.given and run.request.originals, and records in
-// run.isListed which packages the last signed index has already.
-func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDirectory) error {
-	defer run.Progress.Idle()
-	last, err := run.verifiedRPMs(ctx)
+func (e *Edit) attachSignatures(ctx context.Context, scratch *scratchDirectory) error {
+	progress := e.client.Progress
+	defer progress.Idle()
+	last, err := e.verifiedRPMs(ctx)
 	if err != nil {
 		return err
 	}
-	a := &attacher{publishRun: run, scratch: scratch, currentKeys: signindex.ArtifactCertificates(&run.Policy.Policy), listed: map[attest.Digest]repoindex.Entry{}}
-	for _, e := range last {
-		a.listed[e.SHA256] = e
+	a := &attacher{
+		Edit: e, signatures: headerSignatures{x: e.IndexState}, scratch: scratch,
+		currentKeys: signindex.ArtifactCertificates(&e.client.Policy.Policy), listed: make(map[attest.Digest]*repoindex.Entry, len(last)),
 	}
-	p := &run.request
-	p.given = p.Add
-	p.Add = nil
-	p.originals = map[string]string{}
-	run.isListed = map[string]bool{}
-	for i, given := range p.given {
-		run.Progress.Count("reading packages", i, len(p.given))
-		ready, err := a.prepare(ctx, given)
-		if err != nil {
-			return fmt.Errorf("adding %s: %w", given, err)
+	for i := range last {
+		a.listed[last[i].SHA256] = &last[i]
+	}
+	for i := range e.packages {
+		progress.Count("reading packages", i, len(e.packages))
+		p := &e.packages[i]
+		if p.Path, p.isListed, err = a.prepare(ctx, p.given); err != nil {
+			return fmt.Errorf("adding %s: %w", p.given, err)
 		}
-		p.Add = append(p.Add, ready)
-		p.originals[ready] = given
 	}
+
 	if len(a.signedByOthers) > 0 {
-		run.Progress.Hintf("another program has signed %s; unless you have imported that key, put it into rpm-keys.asc in the directory of "+
+		progress.Hintf("another program has signed %s; unless you have imported that key, put it into rpm-keys.asc in the directory of "+
 			"reprosign trust export, and export again (docs/guides/rpm.md#bring-along-your-packages)", signindex.AbbreviateList(a.signedByOthers))
 	}
 	if len(a.signedRetired) > 0 {
-		run.Progress.Warnf("%s: %v; to get a signature of the current key, submit the source again", signindex.AbbreviateList(a.signedRetired), signindex.ErrRetired)
+		progress.Warnf("%s: %v; to get a signature of the current key, submit the source again", signindex.AbbreviateList(a.signedRetired), signindex.ErrRetired)
 	}
 	if len(a.signedLong) > 0 {
-		run.Progress.Warnf("rpm before 4.17.1, such as on RHEL 8 and 9, cannot install %s, because an earlier version of reprosign "+
+		progress.Warnf("rpm before 4.17.1, such as on RHEL 8 and 9, cannot install %s, because an earlier version of reprosign "+
 			"has decided on a long signature; release a new version", signindex.AbbreviateList(a.signedLong))
 	}
 	return nil
@@ -114,12 +112,12 @@ func (run *publishRun) attachSignatures(ctx context.Context, scratch *scratchDir
 // verifiedRPMs returns the entries of the last signed index, which decide what file is added
 // for a package. It returns none if that index fails verification, as it does once its
 // publisher's key is declared stolen. Each package is then checked against its own evidence.
-func (run *publishRun) verifiedRPMs(ctx context.Context) ([]repoindex.Entry, error) {
-	last, err := run.request.signedRPMs.LastSigned(ctx, run.Client, run.target)
-	if err != nil || len(last.Packages) == 0 || len(run.request.Add) == 0 {
-		return nil, err
+func (x *IndexState) verifiedRPMs(ctx context.Context) ([]repoindex.Entry, error) {
+	last := x.cache.Last
+	if last == nil || len(last.Packages) == 0 {
+		return nil, nil
 	}
-	_, err = signindex.VerifySigned(ctx, run.Client, last)
+	_, err := signindex.VerifySigned(ctx, x.client, last)
 	if errors.Is(err, evidence.ErrNotVerified) {
 		return nil, nil
 	}
@@ -128,16 +126,21 @@ func (run *publishRun) verifiedRPMs(ctx context.Context) ([]repoindex.Entry, err
 
 // prepare returns the path of the file to add to the repository for the package at
 // givenPath. That is givenPath itself, a file that the repository already stores, or a new
-// signed copy.
-func (a *attacher) prepare(ctx context.Context, givenPath string) (string, error) {
+// signed copy. isListed reports whether the last signed index has that file.
+func (a *attacher) prepare(ctx context.Context, givenPath string) (ready string, isListed bool, _ error) {
 	scanned, err := scanRPM(givenPath)
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	if ready, isListed := a.findListed(givenPath, scanned); isListed {
-		a.isListed[ready] = true
-		return ready, nil
+		return ready, true, nil
 	}
+	ready, err = a.prepareNew(ctx, givenPath, scanned)
+	return ready, false, err
+}
+
+// prepareNew is like [attacher.prepare] for a package that the last signed index lacks.
+func (a *attacher) prepareNew(ctx context.Context, givenPath string, scanned *rpmfile.Scanned) (string, error) {
 	if err := a.checkDependencies(scanned); err != nil {
 		return "", err
 	}
@@ -212,7 +215,7 @@ func (a *attacher) findListed(givenPath string, scanned *rpmfile.Scanned) (strin
 	if scanned.SHA256 == e.Served && (repoPath.Certificate == "" || filepath.Base(givenPath) == repoPath.FileName) {
 		return givenPath, true
 	}
-	stored := filepath.Join(a.request.Dir, filepath.FromSlash(e.File))
+	stored := filepath.Join(a.place.Dir, filepath.FromSlash(e.File))
 	isIntact, _ := signindex.FileMatches(stored, bus.RepositoryFile{SHA256: e.Served, Size: e.Size}) // An unreadable file is not intact.
 	return stored, isIntact
 }
@@ -230,11 +233,11 @@ func (a *attacher) findStored(ctx context.Context, repoPath pkgname.RPMPath, cho
 	if _, isListed := a.listed[repoPath.Built]; isListed {
 		return "", nil // The stored file is damaged, or has the signature of another key.
 	}
-	if err := a.request.site.fetch(ctx, []string{repoPath.String()}); err != nil {
+	if err := a.site.Fetch(ctx, []string{repoPath.String()}); err != nil {
 		return "", err
 	}
-	stored := filepath.Join(a.request.Dir, filepath.FromSlash(repoPath.String()))
-	p, err := a.target.ReadPackage(stored)
+	stored := filepath.Join(a.place.Dir, filepath.FromSlash(repoPath.String()))
+	p, err := a.ReadPackage(stored)
 	if err != nil || p.Entry.File != repoPath.String() {
 		return "", nil //nolint:nilerr // The file is missing or damaged.
 	}
@@ -264,9 +267,9 @@ func (a *attacher) choose(signatures []headerSignature) headerSignature {
 // awaitSignatures returns the header signatures for the package at file. If the package is
 // unsigned and its release may still be signed, it waits until the deadline.
 func (a *attacher) awaitSignatures(ctx context.Context, file string, scanned *rpmfile.Scanned) (found []headerSignature, err error) {
-	err = a.Poll(ctx, func() (reason string, err error) {
+	err = a.client.Poll(ctx, func() (reason string, err error) {
 		var isWaiting bool
-		found, isWaiting, err = a.findSignatures(ctx, file, scanned.Path.Built)
+		found, isWaiting, err = a.signatures.find(ctx, file, scanned.Path.Built)
 		// An empty reason ends the poll. Go on only for an unsigned package whose signature
 		// may still arrive.
 		if err != nil || len(found) > 0 || scanned.IsSigned || !isWaiting {
@@ -277,23 +280,28 @@ func (a *attacher) awaitSignatures(ctx context.Context, file string, scanned *rp
 	return found, err
 }
 
-// findSignatures returns the header signatures for the package at file, from the releases
+// headerSignatures looks up the signatures for the rpms of the index x.
+type headerSignatures struct {
+	x        *IndexState
+	verified map[attest.Digest]*evidence.Report // by release ID
+}
+
+// find returns the header signatures for the package at file, from the releases
 // in the suites whose packages the index accepts. built is the digest of the package as it
 // was built. isWaiting is true if a release's evidence is not ready yet, or if there is no
-// decision yet and run.AwaitPackages is set.
-func (run *publishRun) findSignatures(ctx context.Context, file string, built attest.Digest) (found []headerSignature, isWaiting bool, _ error) {
-	suites := append([]string{run.target.Suite.Name}, run.target.Index.Also...)
-	decisions, err := run.Conn.FileDecisions(ctx, suites, []attest.Digest{built})
+// decision yet and the client awaits packages.
+func (h *headerSignatures) find(ctx context.Context, file string, built attest.Digest) (found []headerSignature, isWaiting bool, _ error) {
+	decisions, err := h.x.findDecisions(ctx, built)
 	if err != nil {
 		return nil, false, publisher.AdviseRetry(err)
 	}
-	isWaiting = len(decisions) == 0 && run.AwaitPackages
+	isWaiting = len(decisions) == 0 && h.x.client.AwaitPackages
 	for _, d := range decisions {
 		isWaiting = isWaiting || d.Evidence == bus.EvidenceWaiting
 		if d.Evidence != bus.EvidenceReady {
 			continue
 		}
-		signatures, err := run.readSignatures(ctx, d.Release, file, built)
+		signatures, err := h.read(ctx, d.Release, file, built)
 		// A stolen key invalidates a release's evidence, but another release of the same
 		// file may still verify.
 		if errors.Is(err, evidence.ErrNotVerified) && len(decisions) > 1 {
@@ -307,10 +315,10 @@ func (run *publishRun) findSignatures(ctx context.Context, file string, built at
 	return found, isWaiting, nil
 }
 
-// readSignatures verifies the evidence of release, and returns its signatures over the
+// read verifies the evidence of release, and returns its signatures over the
 // header of the package at file.
-func (run *publishRun) readSignatures(ctx context.Context, release attest.Digest, file string, built attest.Digest) ([]headerSignature, error) {
-	report, err := run.verifyOnce(ctx, release, built)
+func (h *headerSignatures) read(ctx context.Context, release attest.Digest, file string, built attest.Digest) ([]headerSignature, error) {
+	report, err := h.verifyOnce(ctx, release, built)
 	if err != nil {
 		return nil, publisher.AdviseRetry(err)
 	}
@@ -333,23 +341,23 @@ func (run *publishRun) readSignatures(ctx context.Context, release attest.Digest
 	return signatures, err
 }
 
-// maxVerified is the maximum number of reports that [publishRun.verifyOnce] caches.
+// maxVerified is the maximum number of reports that [headerSignatures.verifyOnce] caches.
 const maxVerified = 256
 
-// verifyOnce is like [publisher.Client.VerifyReleaseOf], but caches the report, because a run usually
+// verifyOnce is like [publisher.Client.VerifyReleaseOf], but caches the report, because a job usually
 // adds several packages of each release.
-func (run *publishRun) verifyOnce(ctx context.Context, release, file attest.Digest) (*evidence.Report, error) {
-	if report := run.verified[release]; report != nil {
+func (h *headerSignatures) verifyOnce(ctx context.Context, release, file attest.Digest) (*evidence.Report, error) {
+	if report := h.verified[release]; report != nil {
 		return report, nil
 	}
-	report, _, err := run.VerifyReleaseOf(ctx, release, file)
+	report, _, err := h.x.client.VerifyReleaseOf(ctx, release, file)
 	if err != nil {
 		return nil, err
 	}
-	if run.verified == nil || len(run.verified) == maxVerified {
-		run.verified = map[attest.Digest]*evidence.Report{}
+	if h.verified == nil || len(h.verified) == maxVerified {
+		h.verified = map[attest.Digest]*evidence.Report{}
 	}
-	run.verified[release] = report
+	h.verified[release] = report
 	return report, nil
 }
 
@@ -393,37 +401,36 @@ func writeSigned(file string, signature headerSignature, dir string) (string, er
 // signed release has it.
 func (a *attacher) explainUnsigned(ctx context.Context, file string, built attest.Digest) error {
 	const refusalFormat = "dnf and zypper install only signed packages, and %s; nothing was published"
-	isWithdrawn, err := a.isWithdrawn(ctx, built)
+	isWithdrawn, err := a.wasWithdrawn(ctx, built)
 	if err != nil {
 		return publisher.AdviseRetry(err)
 	}
 	if isWithdrawn {
 		return failure.Advise(publisher.Refusedf("it was withdrawn; nothing was published"),
-			"leave out the files of that release; `%s` shows the reason", a.Invocation.Here("status", file))
+			"leave out the files of that release; `%s` shows the reason", a.client.Invocation.Here("status", file))
 	}
-	suites := append([]string{a.target.Suite.Name}, a.target.Index.Also...)
-	decisions, err := a.Conn.FileDecisions(ctx, suites, []attest.Digest{built})
+	decisions, err := a.findDecisions(ctx, built)
 	if err != nil {
 		return publisher.AdviseRetry(err)
 	}
 	if len(decisions) > 0 && decisions[0].Evidence == bus.EvidenceReady {
-		report, _, err := a.VerifyReleaseOf(ctx, decisions[0].Release, built)
+		report, _, err := a.client.VerifyReleaseOf(ctx, decisions[0].Release, built)
 		if err != nil {
 			return err
 		}
 		return failure.Advise(publisher.Refusedf(refusalFormat, "its release has no signature over its header"), "%s", a.adviseHeaderSignature(report))
 	}
-	if err := query.WarnIfContradicted(ctx, a.Conn, built, file, a.Progress.Warnf); err != nil {
+	if err := query.WarnIfContradicted(ctx, a.client.Conn, built, file, a.client.Progress.Warnf); err != nil {
 		return publisher.AdviseRetry(err)
 	}
-	err = publisher.Refusedf(refusalFormat, "no signed release of suite "+words.Or(suites)+" has this file")
+	err = publisher.Refusedf(refusalFormat, "no signed release of suite "+words.Or(a.CountedSuites())+" has this file")
 	err = failure.Advise(err, "to offer a package that nobody has rebuilt, sign it with a key of your own (docs/guides/rpm.md#bring-along-your-packages)")
 	return failure.Advise(err, "submit its source with --wait --out DIR, and publish the packages in DIR")
 }
 
-// isWithdrawn reports whether a file was withdrawn, alone or with its release.
-func (a *attacher) isWithdrawn(ctx context.Context, built attest.Digest) (bool, error) {
-	reply, err := a.Conn.Status(ctx, bus.StatusRequest{Artifact: built})
+// wasWithdrawn reports whether a file was withdrawn, alone or with its release.
+func (a *attacher) wasWithdrawn(ctx context.Context, built attest.Digest) (bool, error) {
+	reply, err := a.client.Conn.Status(ctx, bus.StatusRequest{Artifact: built})
 	switch {
 	// The coordinator reports a conflict for a withdrawn file that is in no decided
 	// release.
@@ -441,7 +448,7 @@ func (a *attacher) isWithdrawn(ctx context.Context, built attest.Digest) (bool, 
 // signatures. It also consults the newest policy, because the admins have often enabled
 // these signatures after the release, together with the index.
 func (a *attacher) adviseHeaderSignature(report *evidence.Report) string {
-	suite, err := a.Policy.Suite(report.Request.Suite)
+	suite, err := a.client.Policy.Suite(report.Request.Suite)
 	isEnabledNow := err == nil && suite.RPMHeaders
 	if isEnabledNow && !derive.Allowed(report, attest.DeriveRPMHeader) {
 		return "the suite did not sign rpm headers at that time, but does now; submit the source again, and repeat this command"
@@ -452,12 +459,12 @@ func (a *attacher) adviseHeaderSignature(report *evidence.Report) string {
 // signAsListed embeds in the downloaded package the signature with which the entry e lists
 // it, and returns the path of the signed file. It returns [download.ErrNoCopy] if no release has
 // that signature. If e names no certificate of reprosign, it returns downloaded itself.
-func (run *publishRun) signAsListed(ctx context.Context, e repoindex.Entry, downloaded string) (string, error) {
+func (h *headerSignatures) signAsListed(ctx context.Context, e repoindex.Entry, downloaded string) (string, error) {
 	repoPath, _ := pkgname.ParseRPMPath(e.File) // The index parser has rejected malformed paths.
 	if repoPath.Certificate == "" {
 		return downloaded, nil // The build itself has signed the package.
 	}
-	signatures, _, err := run.findSignatures(ctx, downloaded, e.SHA256)
+	signatures, _, err := h.find(ctx, downloaded, e.SHA256)
 	if err != nil {
 		return "", err
 	}
@@ -467,4 +474,18 @@ func (run *publishRun) signAsListed(ctx context.Context, e repoindex.Entry, down
 	}
 	signatures[i].fileName = "signed-" + path.Base(e.File)
 	return writeSigned(downloaded, signatures[i], filepath.Dir(downloaded))
+}
+
+// checkDependencies refuses an rpm with a misspelled dependency, and warns of a doubtful
+// dependency. It skips a file that the index already lists, and all files in a rollback,
+// because a refusal would hold back a fix.
+func (a *attacher) checkDependencies(scanned *rpmfile.Scanned) error {
+	if _, isListed := a.listed[scanned.Path.Built]; isListed || a.change.IsRollback {
+		return nil
+	}
+	warnings, err := repodir.CheckDependencies(&scanned.Package)
+	for _, warning := range warnings {
+		a.client.Progress.Warnf("%s", warning)
+	}
+	return err
 }

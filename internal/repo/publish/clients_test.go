@@ -17,10 +17,10 @@ func TestAReleaseFileCannotTakeTheNameOfAnotherIndex(t *testing.T) {
 		{Name: "beta", Format: policy.IndexApt, PublishedAs: "testing"},
 		{Name: "apt", Format: policy.IndexApt},
 	}}}
-	run := &publishRun{
-		Client: &publisher.Client{Policy: &policy.Version{Policy: policy.Policy{Suites: suites}}},
-		target: signindex.Target{Suite: &suites[0], Index: &suites[0].Indexes[0]},
-		format: testkit.Must(indexformat.Lookup(policy.IndexApt)),
+	x := &IndexState{
+		client: &publisher.Client{Policy: &policy.Version{Policy: policy.Policy{Suites: suites}}},
+		Target: signindex.Target{Suite: &suites[0], Index: &suites[0].Indexes[0]},
+		Format: testkit.Must(indexformat.Lookup(policy.IndexApt)),
 	}
 	for _, c := range []struct {
 		suite, codename string
@@ -33,7 +33,7 @@ func TestAReleaseFileCannotTakeTheNameOfAnotherIndex(t *testing.T) {
 		{"stable", "testing", false},
 		{"forky", "forky", false},
 	} {
-		if err := run.checkNames(nil, &repoindex.Release{Suite: c.suite, Codename: c.codename}); (err == nil) != c.isAllowed {
+		if err := x.checkNames(nil, &repoindex.Release{Suite: c.suite, Codename: c.codename}); (err == nil) != c.isAllowed {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

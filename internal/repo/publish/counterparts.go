@@ -19,68 +19,65 @@ import (
 // files that it names, so the code in this file warns about their counterparts: the same
 // release's packages that remain in the other index.
 //
-// It only gives advice. It ignores an index that it cannot read, because the run for that
-// index reports the error.
+// It only gives advice, and ignores an index that it cannot read.
 
-// removals holds the entries that the runs of a publication are going to remove. A run
-// ([publishRun]) changes one index.
+// removals holds the served entries that the steps of a plan name for removal.
 type removals struct {
-	runs []*publishRun
-	// named holds the digests of all entries in byRun.
-	named map[attest.Digest]bool
-	byRun map[*publishRun][]repoindex.Entry
+	steps  []*Step
+	byStep map[*Step][]repoindex.Entry
+	named  map[attest.Digest]bool // the digests of all entries in byStep
 }
 
-// watchRemovals finds the served entries that the runs name in Remove. Call it before the runs publish.
-func watchRemovals(runs []*publishRun) removals {
-	r := removals{runs: runs, named: map[attest.Digest]bool{}, byRun: map[*publishRun][]repoindex.Entry{}}
-	for _, run := range runs {
-		r.byRun[run] = run.findEntriesToRemove()
-		for _, e := range r.byRun[run] {
-			r.named[e.SHA256] = true
+// findRemovals must be called while the files to remove still exist.
+func (p *Plan) findRemovals() removals {
+	r := removals{steps: p.Steps, named: map[attest.Digest]bool{}, byStep: map[*Step][]repoindex.Entry{}}
+	for _, s := range p.Steps {
+		if len(s.change.Remove) == 0 || s.change.IsRollback { // A rollback has its own plan for each index.
+			continue
+		}
+		isNamed := map[string]bool{}
+		for _, file := range s.change.Remove {
+			isNamed[filepath.Base(file)] = true
+			if read, err := s.ReadPackage(file); err == nil { // The repository may have renamed the file.
+				isNamed[path.Base(read.Entry.File)] = true
+			}
+		}
+		for _, e := range s.Served.Entries() {
+			if isNamed[path.Base(e.File)] {
+				r.byStep[s] = append(r.byStep[s], e)
+				r.named[e.SHA256] = true
+			}
 		}
 	}
 	return r
 }
 
-func (run *publishRun) findEntriesToRemove() []repoindex.Entry {
-	p := run.request
-	if len(p.Remove) == 0 || p.IsRollback { // A rollback has its own plan for each index.
-		return nil
-	}
-	isNamed := map[string]bool{}
-	for _, file := range p.Remove {
-		isNamed[filepath.Base(file)] = true
-		if read, err := run.target.ReadPackage(file); err == nil { // The repository may have renamed the file.
-			isNamed[path.Base(read.Entry.File)] = true
-		}
-	}
-	served, _ := readServed(run.target, p.Dir)
-	return slices.DeleteFunc(served, func(e repoindex.Entry) bool { return !isNamed[path.Base(e.File)] })
-}
-
 // warnOfCounterparts warns if the repository's other index still lists counterparts of the
-// removed entries, and prints the command that removes them. Call it after the runs have
-// published.
+// removed entries, and prints the command that removes them. Call it after publishing.
 func (r removals) warnOfCounterparts() {
-	for _, run := range r.runs {
-		if len(r.byRun[run]) == 0 {
+	for _, s := range r.steps {
+		if len(r.byStep[s]) == 0 {
 			continue
 		}
-		p := run.request
-		remaining, _ := readServed(run.target, p.Dir)
-		for _, other := range signindex.TargetsOf(&run.Policy.Policy, "").Filter(run.target.CanShareDirectoryWith) {
-			if !other.IsIn(p.Dir) {
+		remaining := readPublished(s.Target, s.place.Dir)
+		for _, other := range signindex.TargetsOf(&s.client.Policy.Policy, "").Filter(s.CanShareDirectoryWith) {
+			if !other.IsIn(s.place.Dir) {
 				continue
 			}
-			candidates, _ := readServed(other, p.Dir)
-			candidates = slices.DeleteFunc(candidates, func(e repoindex.Entry) bool { return r.named[e.SHA256] })
-			if files := findCounterparts(r.byRun[run], remaining, candidates); len(files) > 0 {
-				command := publishCommand(run.Client, Publication{Dir: p.Dir, Remote: p.Remote, Name: other.Name(), Remove: files})
-				run.Progress.Warnf("%v still lists %s of the same release; to remove that too, run `%s`", other.Name(), words.Count(len(files), "file"), command)
+			candidates := slices.DeleteFunc(readPublished(other, s.place.Dir), func(e repoindex.Entry) bool { return r.named[e.SHA256] })
+			if files := findCounterparts(r.byStep[s], remaining, candidates); len(files) > 0 {
+				s.client.Progress.Warnf("%v still lists %s of the same release; to remove that too, run `%s`",
+					other.Name(), words.Count(len(files), "file"), s.commandFor(Change{Name: other.Name(), Remove: files}))
 			}
 		}
 	}
+}
+
+// readPublished returns the entries of the index t in dir, or nil if it cannot read them.
+func readPublished(t signindex.Target, dir string) []repoindex.Entry {
+	found, _ := t.FindIn(dir)
+	entries, _ := signindex.ReadEntries(found.Current)
+	return entries
 }
 
 // findCounterparts returns the sorted base names of the candidates that correspond to an

@@ -13,7 +13,6 @@ import (
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/repo/indexhealth"
-	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/service/health"
 )
@@ -27,55 +26,51 @@ type productIndex struct {
 	packages []indexhealth.Package // the same entries
 }
 
-// checkProducts examines the products of p, after p was published with the given results. It
-// fails if a release has dropped a format, such as rpm, whose index lists an older version.
-// Otherwise it reports the gaps of the products that have changed.
-func checkProducts(ctx context.Context, c *publisher.Client, p Publication, results []*signindex.Result) error {
+// checkProducts examines the products of the plan after it was executed. It fails if a release
+// has dropped a format, such as rpm, whose index lists an older version. Otherwise it reports the
+// gaps of the products that have changed.
+func (p *Plan) checkProducts(ctx context.Context) error {
+	c := p.state.Site.publisher()
 	isChanged := map[string]bool{}
-	scope := signindex.Name{Suite: p.Name.Suite}
-	for _, result := range results {
-		scope.Suite = result.Suite
-		for _, change := range result.Changes {
+	var suites []*policy.Suite
+	for _, d := range p.drafts {
+		for _, change := range d.changed {
 			isChanged[change.Package] = true
 		}
-	}
-	if p.IsRollback {
-		p.Add = nil // A rollback is meant to take releases away.
-	}
-	if len(isChanged)+len(p.Add) == 0 {
-		return nil
-	}
-	for i := range c.Policy.Suites {
-		suite := &c.Policy.Suites[i]
-		if scope.Suite != "" && scope.Suite != suite.Name {
-			continue
+		if len(d.changed)+len(d.packages) > 0 && !slices.Contains(suites, d.Suite) {
+			suites = append(suites, d.Suite)
 		}
-		indexes, err := readProductIndexes(ctx, c, suite)
+	}
+	for _, suite := range suites {
+		indexes, err := p.readProductIndexes(ctx, suite)
 		if err != nil {
 			c.Progress.Warnf("%s", indexhealth.OfUnlisted(suite.Name, err).Summary())
 		}
-		if err := checkNoFormatIsDropped(ctx, c, p, indexes); err != nil {
-			return err
+		for _, d := range p.drafts {
+			if err := d.checkNoFormatIsDropped(ctx, indexes); err != nil {
+				return err
+			}
 		}
 		warnOfGaps(c, suite, indexes, isChanged)
 	}
 	return nil
 }
 
-// readProductIndexes returns the indexes of suite that list products. It reads them from the
-// server, because the suite's other index may be served from another place.
-func readProductIndexes(ctx context.Context, c *publisher.Client, suite *policy.Suite) ([]productIndex, error) {
+// readProductIndexes returns the indexes of suite that list products. It reads those outside
+// the plan from the server, because they may be served from another place.
+func (p *Plan) readProductIndexes(ctx context.Context, suite *policy.Suite) ([]productIndex, error) {
+	c := p.state.Site.publisher()
 	var indexes []productIndex
 	for _, t := range signindex.TargetsOf(&c.Policy.Policy, "").Filter(signindex.Name{Suite: suite.Name}.Matches).RequestableBy(c.Name) {
 		if !indexhealth.HasProducts(suite, t.Index.Format) {
 			continue
 		}
-		last, err := signindex.LastSigned(ctx, c, t)
-		if err != nil {
-			return nil, err
-		}
 		x := productIndex{Target: t}
-		if last != nil {
+		if i := slices.IndexFunc(p.drafts, func(d *draft) bool { return d.Name() == t.Name() }); i >= 0 {
+			x.entries = p.drafts[i].listed.Entries()
+		} else if last, err := signindex.LastSigned(ctx, c, t); err != nil {
+			return nil, err
+		} else if last != nil {
 			x.entries = last.Packages
 		}
 		for _, e := range x.entries {
@@ -86,25 +81,22 @@ func readProductIndexes(ctx context.Context, c *publisher.Client, suite *policy.
 	return indexes, nil
 }
 
-// checkNoFormatIsDropped calls [checkReaches] for each listed file of p.Add and each
-// of indexes. It does not depend on what p has changed, so that a repeated job fails again.
-func checkNoFormatIsDropped(ctx context.Context, c *publisher.Client, p Publication, indexes []productIndex) error {
-	for _, own := range indexes {
-		for _, path := range p.Add {
-			file, err := repodir.InspectFor(own.Index.Format, path)
-			if err != nil {
-				continue // The file has the other format.
-			}
-			i := slices.IndexFunc(own.entries, func(e repoindex.Entry) bool {
-				return e.Name == file.Name && e.Version == file.Version && e.Architecture == file.Architecture
-			})
-			if i < 0 {
-				continue // A higher version is listed in its place.
-			}
-			for _, x := range indexes {
-				if err := checkReaches(ctx, c, p, own.entries[i], x); err != nil {
-					return err
-				}
+// checkNoFormatIsDropped calls [Edit.checkReaches] for each listed package of the edit and each of
+// indexes. It does not depend on what has changed, so that a repeated job fails again.
+func (d *draft) checkNoFormatIsDropped(ctx context.Context, indexes []productIndex) error {
+	isOwn := func(x productIndex) bool { return x.Name() == d.Name() }
+	if d.change.IsRollback || !slices.ContainsFunc(indexes, isOwn) { // A rollback is meant to take releases away.
+		return nil
+	}
+	listed := byName(d.listed.Entries())
+	for _, file := range d.packages {
+		i := slices.IndexFunc(listed[file.Name], func(e repoindex.Entry) bool { return e.Version == file.Version && e.Architecture == file.Architecture })
+		if i < 0 {
+			continue // A higher version is listed in its place.
+		}
+		for _, x := range indexes {
+			if err := d.checkReaches(ctx, listed[file.Name][i], x); err != nil {
+				return err
 			}
 		}
 	}
@@ -114,7 +106,7 @@ func checkNoFormatIsDropped(ctx context.Context, c *publisher.Client, p Publicat
 // checkReaches fails if the users of x stay on an older version of a product, because the
 // release of published has no package for them. If the release has one, another command may
 // be about to publish it.
-func checkReaches(ctx context.Context, c *publisher.Client, p Publication, published repoindex.Entry, x productIndex) error {
+func (e *Edit) checkReaches(ctx context.Context, published repoindex.Entry, x productIndex) error {
 	release := indexhealth.Package{Name: published.Name, Source: published.Source, Version: published.Version}
 	var leftBehind []repoindex.Entry
 	for _, i := range indexhealth.FindLeftBehind(x.Suite, x.packages, release) {
@@ -127,8 +119,7 @@ func checkReaches(ctx context.Context, c *publisher.Client, p Publication, publi
 	if err != nil {
 		return err
 	}
-	run := &publishRun{Client: c, target: x.Target}
-	built, err := run.findFilesBuiltWith(ctx, []repoindex.Entry{published})
+	built, err := e.findFilesBuiltWith(ctx, []repoindex.Entry{published})
 	if err != nil {
 		return publisher.AdviseRetry(fmt.Errorf("looking for the other packages of %s %s: %w", published.Name, published.Version, err))
 	}
@@ -140,14 +131,14 @@ func checkReaches(ctx context.Context, c *publisher.Client, p Publication, publi
 	}
 
 	kind := strings.TrimPrefix(format.PackageEnding, ".")
-	removal := Publication{Dir: p.Dir, Remote: p.Remote, Name: x.Name(), Remove: baseNamesOf(leftBehind)}
-	if p.Remote == "" && !x.IsIn(p.Dir) {
-		removal.Dir = "DIR"
+	removal := Edit{IndexState: e.IndexState, place: e.place, change: Change{Name: x.Name(), Remove: baseNamesOf(leftBehind)}}
+	if !x.IsIn(e.place.Dir) {
+		removal.place.Dir = "DIR"
 	}
 	err = failure.Newf(failure.Failed, "the packages are published, but their release has no %s of %s, so the users of %v stay on %s",
 		kind, leftBehind[0].Name, x.Name(), summarizePackages(leftBehind))
 	// The advice that is added last is printed first.
-	err = failure.Advise(err, "or, to stop offering it as %ss, run `%s`, and repeat this command", kind, publishCommand(c, removal))
+	err = failure.Advise(err, "or, to stop offering it as %ss, run `%s`, and repeat this command", kind, removal.command())
 	return failure.Advise(err, "add the %s to the build file (docs/reference/build-file.md#a-deb-of-your-own), and release another version", kind)
 }
 

@@ -27,7 +27,7 @@ type indexSummary struct {
 // line. They do no I/O.
 //
 // The "next index" is the index that the restore would publish: the last signed index with
-// the changes of the current command, the run.
+// the changes of the current command.
 type restoreComparison struct {
 	format *indexformat.Format
 	name   string // the name under which clients know the index
@@ -35,9 +35,9 @@ type restoreComparison struct {
 	served indexSummary // the directory's index; empty if there is none
 	signed indexSummary // the last signed index
 
-	setFields deb822.Paragraph  // the fields that the run sets
-	added     []repoindex.Entry // the packages that the run adds; only name, version and architecture are set
-	removed   []string          // the files that the run removes
+	setFields deb822.Paragraph  // the fields that the command sets
+	added     []repoindex.Entry // the packages that the command adds; only name, version and architecture are set
+	removed   []string          // the files that the command removes
 	// withdrawn holds the withdrawals of the files in both indexes, by file digest.
 	withdrawn map[attest.Digest]evidencelayout.Withdrawn
 }
@@ -79,7 +79,7 @@ func (c *restoreComparison) fieldValue(fields deb822.Paragraph, name string) str
 }
 
 // adoptedFields returns the changed fields that will reach clients, which are those that
-// the run does not set itself.
+// the command does not set itself.
 func (c *restoreComparison) adoptedFields() []fieldChange {
 	return slices.DeleteFunc(c.changedFields(), func(f fieldChange) bool { return c.setFields.Has(f.name) })
 }
@@ -141,7 +141,7 @@ func (c *restoreComparison) isPassedOver(e repoindex.Entry) bool {
 
 // adoptedPrereleases returns the pre-releases (versions with a ~) that the restore takes
 // over, that some machines would install, and that are higher than both the served versions
-// and the versions that the run adds.
+// and the versions that the command adds.
 func (c *restoreComparison) adoptedPrereleases() []repoindex.Entry {
 	next := byName(c.next())
 	known := byName(slices.Concat(c.served.packages, c.added))

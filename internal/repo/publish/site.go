@@ -1,199 +1,93 @@
 package publish
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"path"
-	"slices"
-	"strings"
 	"sync"
 
-	"github.com/reprosign/reprosign/attest"
-	"github.com/reprosign/reprosign/attest/repoindex"
+	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/publisher"
-	"github.com/reprosign/reprosign/internal/repo/remote"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
-// A Site is the place from which clients get a repository: a directory, or a remote such as a bucket or a
-// Git branch. It lets a caller check the changes to all indexes before any index is signed.
+// A Site is the place from which clients get a repository: a directory, or a remote, which is a
+// bucket or a Git branch. Indexes are always read and written in a local directory, which for a
+// remote is a temporary copy. A package in that copy is an empty stand-in until Fetch
+// downloads it.
 //
-// Call [Site.Check], then [Site.UploadPackages], and then [Site.Publish].
-type Site struct {
-	// Dir is the directory of the repository. For a remote, it is a temporary copy in which
-	// each package is a stand-in, an empty placeholder file, until [Site.Fetch] downloads
-	// it.
-	Dir string
-	// Remote is the address of the remote, or "" for a directory.
-	Remote string
+// A command calls Load, does its work, and passes the outcome to Restart, until that returns
+// false. It calls Close at the end.
+type Site interface {
+	signindex.Site
 
-	client     *publisher.Client
-	signedRPMs signindex.Cache
+	// Place returns where the repository is.
+	Place() Place
+	// Load makes the current indexes available in the local directory.
+	Load(ctx context.Context) error
+	// Restart reports whether the command is to begin again with Load, because outcome shows
+	// that another job has interfered. Otherwise it returns the command's error.
+	Restart(ctx context.Context, outcome error) (again bool, err error)
+	// Close deletes temporary files.
+	Close()
 
-	// The remaining fields matter only for a remote.
-	address remote.Address
-	copy    *remote.Copy
-	// lastSigned has the request digest of each index's last signed version, read before
-	// the download began. Packages are uploaded before their index is signed, so the copy
-	// includes the packages of these versions.
-	lastSigned map[signindex.Name]attest.Digest
-	isRepeat   bool                       // the command has restarted because of another job
-	listed     map[string]repoindex.Entry // the files of the next indexes, by path
-	willSign   bool                       // Check has found an index that needs a new signature
+	// publisher returns the client whose messages name this site.
+	publisher() *publisher.Client
+
+	// These serve [Read].
+
+	// chooseTargets returns the indexes that change concerns.
+	chooseTargets(change Change) ([]signindex.Target, error)
+	// open opens and locks the index of t that clients know as name. The error may wrap
+	// [repodir.ErrInUse].
+	open(ctx context.Context, t signindex.Target, name string) (*repodir.Repository, error)
+	// standIns returns the paths of the packages that Fetch would have to download.
+	standIns() []string
+	// completeState adds to s what the site's part of the plan needs.
+	completeState(ctx context.Context, s *State) error
+
+	// These serve [NewPlan], and do no I/O.
+
+	// arrange sets the site's defaults in p and its steps, and may drop steps.
+	arrange(p *Plan) error
+	// start decides which index s builds on, if the site lacks the last signed index.
+	start(s *Step) error
+
+	// These serve [Plan.Check] and [Plan.Execute].
+
+	// stage notes the packages of the index that r has just written.
+	stage(r *repodir.Repository) error
+	// explain returns refusal, the error of the refused drafts, with advice. It returns
+	// an error for Restart instead if another job has caused the refusal.
+	explain(ctx context.Context, refusal error, refused []*draft) error
+	// uploadPackages ensures that the site has the staged packages, and can take an index.
+	uploadPackages(ctx context.Context) error
+	// report passes a result to the user, but not before clients get its index.
+	report(result *signindex.Result) error
+	// deliver gives clients the indexes that are published in the local directory.
+	deliver(ctx context.Context, p *Plan) error
 }
 
-// InDirectory returns the site of the repository in dir.
-func InDirectory(c *publisher.Client, dir string) *Site {
-	return &Site{Dir: dir, client: withProgress(c, withoutRepeats(c.Progress))}
-}
-
-// withProgress returns a copy of c that sends its events to progress.
-func withProgress(c *publisher.Client, progress publisher.Progress) *publisher.Client {
-	other := *c
-	other.Progress = progress
-	return &other
-}
-
-// isRemote reports whether s is a remote. s may be nil.
-func (s *Site) isRemote() bool { return s != nil && s.copy != nil }
-
-// Listing returns the packages that the site serves for the index t. For a remote, it also
-// returns the carried packages, which the next index takes over from an index that was
-// signed but never uploaded. These depend on together, the indexes that are published along
-// with t. together may include t.
-func (s *Site) Listing(ctx context.Context, t signindex.Target, together ...signindex.Target) (served, carried []repoindex.Entry, err error) {
-	if !s.isRemote() {
-		served, err = readServed(t, s.Dir)
-		return served, nil, err
+// OpenSite returns the site that change names, without contacting it. The site passes the
+// result of each signed or refused index to report.
+func OpenSite(c *publisher.Client, change Change, report func(*signindex.Result) error) (Site, error) {
+	if err := change.validate(); err != nil {
+		return nil, err
 	}
-	others := signindex.Targets(together).Filter(func(other signindex.Target) bool { return other.Name() != t.Name() })
-	runs, err := newRuns(s.client, s.bind(Publication{}), append(signindex.Targets{t}, others...))
-	if err != nil {
-		return nil, nil, err
+	own := *c
+	own.Progress = withoutRepeats(c.Progress)
+	own.Clock = cmp.Or[publisher.Clock](c.Clock, publisher.SystemClock{})
+	if change.Remote != "" {
+		return openRemote(&own, change, report)
 	}
-	if err := s.findContinuations(ctx, runs); err != nil {
-		return nil, nil, err
-	}
-	return runs[0].continuation.served, runs[0].continuation.carried, nil
-}
-
-// bind returns p with its directory and remote set to those of s.
-func (s *Site) bind(p Publication) Publication {
-	p.Dir = s.Dir
-	p.Remote = s.Remote
-	p.site = s
-	p.signedRPMs = &s.signedRPMs
-	return p
-}
-
-// readServed returns the entries of the index that is published in dir, or nil if there is
-// none. If an apt index repeats the component main under a second name, its twin, the
-// repetitions are left out.
-func readServed(t signindex.Target, dir string) ([]repoindex.Entry, error) {
-	found, isThere := t.FindIn(dir)
-	if !isThere {
-		return nil, nil
-	}
-	entries, err := signindex.ReadEntries(found.Current)
-	return withTwinAsMain(entries, twinIn(t.Index.Format, found.Current)), err
-}
-
-// Fetch downloads the packages with the given base names from a remote into s.Dir, in place of their
-// stand-ins. It ignores the names that the remote does not have, and does nothing for a directory.
-func (s *Site) Fetch(ctx context.Context, baseNames ...string) error {
-	if !s.isRemote() {
-		return nil
-	}
-	isOther := func(file string) bool { return !slices.Contains(baseNames, path.Base(file)) }
-	return s.fetch(ctx, slices.DeleteFunc(s.copy.Packages(), isOther))
-}
-
-// fetch is like [Site.Fetch], but takes paths in the repository. s may be nil.
-func (s *Site) fetch(ctx context.Context, files []string) error {
-	if !s.isRemote() {
-		return nil
-	}
-	return s.copy.Fetch(ctx, files...)
-}
-
-// isStandIn reports whether file is a package on the remote that has not been downloaded. s
-// may be nil.
-func (s *Site) isStandIn(file string) bool { return s.isRemote() && s.copy.IsStandIn(file) }
-
-// UploadPackages uploads the new packages that [Site.Check] has found, so that a failed
-// upload is noticed before an index is signed. If an index will be signed but no package is
-// new, it checks for write access instead. It does nothing for a directory.
-func (s *Site) UploadPackages(ctx context.Context) error {
-	if !s.isRemote() {
-		return nil
-	}
-	sent, err := s.sendPackages(ctx)
-	if err == nil && sent == 0 && s.willSign {
-		err = s.copy.CheckWritable(ctx)
-	}
-	if err == nil || errors.Is(err, remote.ErrChanged) {
-		return err
-	}
-	return fmt.Errorf("nothing was signed: %w", err)
-}
-
-// sendPackages uploads the files of s.listed that the remote lacks, and returns their number.
-func (s *Site) sendPackages(ctx context.Context) (int, error) {
-	defer s.client.Progress.Idle()
-	s.client.Progress.Activityf("uploading the new packages to %s", s.Remote)
-	digests := make(map[string]attest.Digest, len(s.listed))
-	for file, e := range s.listed {
-		digests[file] = repodir.ServedSHA256(e)
-	}
-	return s.copy.UploadPackages(ctx, digests)
-}
-
-// Publish gets the index of each change signed, and makes it visible to clients. It passes
-// each result to report, and stops at the first error. For a remote, it uploads the indexes
-// only after all of them are signed, and reports their results after the upload.
-func (s *Site) Publish(ctx context.Context, changes []Publication, report func(*signindex.Result) error) error {
-	if !s.isRemote() {
-		return s.publishInDirectory(ctx, changes, report)
-	}
-	runs, err := s.planRuns(ctx, changes)
-	if err != nil {
-		return err
-	}
-	scratch := &scratchDirectory{}
-	defer scratch.remove()
-	for _, run := range runs {
-		// With true, the packages are checked now, before any index is signed.
-		if err := run.prepareFiles(ctx, scratch, true); err != nil {
-			return err
-		}
-	}
-	return s.signAndUpload(ctx, runs, report)
-}
-
-func (s *Site) publishInDirectory(ctx context.Context, changes []Publication, report func(*signindex.Result) error) error {
-	for _, p := range changes {
-		p.Dir = s.Dir
-		if err := All(ctx, s.client, p, report); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// reportAll passes each result to report, and returns all errors.
-func reportAll(results []*signindex.Result, report func(*signindex.Result) error) error {
-	var errs []error
-	for _, result := range results {
-		errs = append(errs, report(result))
-	}
-	return errors.Join(errs...)
+	return &directory{client: &own, change: change, show: report}, nil
 }
 
 // withoutRepeats returns a Progress that passes each note, hint and warning to p only once.
-// Messages would repeat because the indexes of one repository share some, and because a
-// publication to a remote writes each index twice, for the check and for the signature.
+// Messages would repeat because the indexes of one repository share some, and because an index
+// may have to be written again.
 func withoutRepeats(p publisher.Progress) publisher.Progress {
 	if p == nil {
 		return nil
@@ -209,15 +103,61 @@ func withoutRepeats(p publisher.Progress) publisher.Progress {
 	}
 }
 
-// withRemoteName returns a Progress that replaces copyDir with remote in the text of each
-// event, and passes the event to p. remote is the address of a repository in a bucket or a
-// Git branch, and copyDir is its temporary local copy.
-func withRemoteName(p publisher.Progress, copyDir, remote string) publisher.Progress {
-	if p == nil {
-		return nil
+// Place names a repository in messages and in suggested commands.
+type Place struct {
+	Dir    string // the repository, or the local copy of a remote
+	Remote string // the remote's address without secrets, or "" for a directory
+}
+
+// String returns the place as the user has named it.
+func (p Place) String() string { return cmp.Or(p.Remote, p.Dir) }
+
+// Arguments returns the arguments with which reprosign publish names the place.
+func (p Place) Arguments() []string {
+	if p.Remote != "" {
+		return []string{"--remote", p.Remote}
 	}
-	return func(e publisher.Event) {
-		e.Text = strings.ReplaceAll(e.Text, copyDir, remote)
-		p(e)
+	return []string{p.Dir}
+}
+
+// Flags returns the flags with which reprosign rollback names the place.
+func (p Place) Flags() []string {
+	if p.Remote != "" {
+		return []string{"--remote", p.Remote}
 	}
+	return []string{"--dir", p.Dir}
+}
+
+// ErrStale means that a repository does not have the last signed index.
+var ErrStale = errors.New("does not have the last signed index")
+
+// stalef returns a refusal that wraps [ErrStale].
+func (p Place) stalef(format string, args ...any) error {
+	return publisher.Refusedf("%v %w: %s", p, ErrStale, fmt.Sprintf(format, args...))
+}
+
+// ErrWrongPlace marks the error about a place that has no index, or the index of another
+// repository.
+var ErrWrongPlace = errors.New("the repository is in another place")
+
+// AdviseWrong marks err, which says that p lacks the repository, with [ErrWrongPlace], and adds
+// advice.
+//
+// The advice deliberately mentions neither --restore nor --supersede. In the wrong place,
+// either flag gets an index signed that the real repository lacks, and --supersede also
+// drops the packages of all other products.
+func (p Place) AdviseWrong(err error) error {
+	err = failure.Mark(err, ErrWrongPlace)
+	err = failure.Advise(err, "only if no place has the repository any more, see docs/guides/repositories.md#restore-a-lost-repository")
+	return p.adviseAnother(err)
+}
+
+// adviseAnother adds to err the advice to correct the directory or the address.
+func (p Place) adviseAnother(err error) error {
+	if p.Remote == "" {
+		return failure.Advise(err, "the directory is probably not the one that has the repository; name the directory from which your users get their packages")
+	}
+	return failure.Advise(err, "REMOTE in the job, or --remote, probably points to another place than the repository; "+
+		"use the address from which your users get their packages, which is the same for all products of the suite; "+
+		"if the tagged workflow sets REMOTE, commit the change and tag a new version")
 }

@@ -1,12 +1,10 @@
 package publish
 
 import (
-	"os"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
@@ -14,16 +12,6 @@ import (
 // An apt index that this program writes has the component main. If the publisher chooses
 // another component, the index has both, and they list the same packages. That other
 // component is called the twin of main.
-
-// twinIn returns the twin of main in the index file at indexPath, or "" if there is none or
-// the file cannot be read.
-func twinIn(format policy.IndexFormat, indexPath string) string {
-	if format != policy.IndexApt {
-		return ""
-	}
-	content, _ := os.ReadFile(indexPath) // The code that reads the entries reports this error.
-	return repodir.TwinOfMain(content)
-}
 
 // withTwinAsMain returns entries without the duplicates in the component twin, so that a
 // comparison sees each change once. If no entry is in main, as in another tool's index, it

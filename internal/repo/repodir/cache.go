@@ -15,41 +15,16 @@ import (
 	"github.com/reprosign/reprosign/internal/repo/rpmindex"
 )
 
-// Cache holds the parsed packages of two indexes, so that one run does not parse their
-// lists again. It keeps the last two that were stored by [Cache.Read] or
-// [Repository.Write]. The key is the content of the index file, which has the digests of
-// all lists. A pacman database has no separate lists, and is never cached.
-//
-// The zero value is an empty cache. A Cache is not safe for concurrent use.
-type Cache struct{ newest, previous cachedIndex }
-
-type cachedIndex struct {
+// writtenIndex holds the packages of the index that [Repository.Write] has written last, so that
+// its lists need not be parsed again. The key is the content of the index file, which has the
+// digests of all lists. A pacman database has no separate lists, and is never cached.
+type writtenIndex struct {
 	content  []byte
 	packages []indexEntry // sorted, and never modified
 }
 
-func (c *Cache) store(content []byte, packages []indexEntry) {
-	c.previous = c.newest
-	c.newest = cachedIndex{content, packages}
-}
-
-func (c *Cache) lookUp(content []byte) (packages []indexEntry, ok bool) {
-	for _, cached := range []cachedIndex{c.newest, c.previous} {
-		if cached.content != nil && bytes.Equal(cached.content, content) {
-			return cached.packages, true
-		}
-	}
-	return nil, false
-}
-
-// Open is like the function [Open], but the repository uses c until it is closed.
-func (c *Cache) Open(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
-	return open(dir, kind, name, false, c)
-}
-
-// OpenToRestore is like the function [OpenToRestore], but the repository uses c until it is closed.
-func (c *Cache) OpenToRestore(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
-	return open(dir, kind, name, true, c)
+func (w writtenIndex) lookUp(content []byte) (packages []indexEntry, ok bool) {
+	return w.packages, w.content != nil && bytes.Equal(w.content, content)
 }
 
 // CachedEntries returns the entries that [indexfile.Index.Read] finds in x, if x is a cached rpm index. The cache
@@ -60,24 +35,6 @@ func (r *Repository) CachedEntries(x *indexfile.Index) (entries []repoindex.Entr
 		return nil, false
 	}
 	return inListOrder(packages), true
-}
-
-// Read is like [indexfile.Index.Read], but adds an rpm index to the cache.
-func (c *Cache) Read(x *indexfile.Index, open OpenList, mayMiss func(name string) bool, each func(repoindex.Entry) error) error {
-	if x.Format.Name != policy.IndexRPM {
-		return x.Read(open, mayMiss, each)
-	}
-	signed, err := rpm{}.readSigned(x.Content, open)
-	if err != nil {
-		return err
-	}
-	c.store(x.Content, signed.packages)
-	for _, e := range inListOrder(signed.packages) {
-		if err := each(e); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // inListOrder returns the entries of rpm packages in the order in which an index lists them.
@@ -100,7 +57,7 @@ func (r *Repository) cacheWritten(path string) error {
 	if err != nil {
 		return err
 	}
-	r.cache.store(content, slices.Clone(r.packages))
+	r.cache = writtenIndex{content, slices.Clone(r.packages)}
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 	"unsafe"
@@ -30,10 +31,10 @@ func signedRPM(t *testing.T, version string) string {
 	return file
 }
 
-// publishThrough adds files to the repository in dir, and returns the closed repository.
-func publishThrough(t *testing.T, c *Cache, dir string, kind policy.IndexFormat, files ...string) *Repository {
+// publishFiles adds files to the repository in dir, and returns the closed repository.
+func publishFiles(t *testing.T, dir string, kind policy.IndexFormat, files ...string) *Repository {
 	t.Helper()
-	r := testkit.Must(c.Open(dir, kind, Repodata))
+	r := testkit.Must(Open(dir, kind, Repodata))
 	r.SetField(testkit.Must(ParseKeep("all")))
 	for _, file := range files {
 		testkit.Check(t, r.Add(file))
@@ -62,21 +63,20 @@ func forFormatsWithLists(t *testing.T, test func(t *testing.T, kind policy.Index
 func TestAPublicationParsesEachListedRPMOnce(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	signed, open := parseCurrent(publishThrough(t, new(Cache), dir, policy.IndexRPM, signedRPM(t, "1.0"), signedRPM(t, "1.1")))
+	publishFiles(t, dir, policy.IndexRPM, signedRPM(t, "1.0"), signedRPM(t, "1.1"))
+
+	r := testkit.Must(Open(dir, policy.IndexRPM, Repodata))
+	before := testkit.Must(r.Packages())
+	testkit.Check(t, r.Add(signedRPM(t, "1.2")))
+	testkit.Must(r.Write(r.NextDate(time.Now()), time.Hour))
+	testkit.Check(t, r.Publish(), r.Close())
+	written, _ := parseCurrent(r)
+	cached, _ := r.CachedEntries(written)
 
 	// Each parse allocates the name of the file anew, so the addresses count the parses.
 	parses := map[*byte]bool{}
-	count := func(e repoindex.Entry) error {
+	for _, e := range slices.Concat(before, cached, testkit.Must(r.Packages())) {
 		parses[addressOf(e.File)] = true
-		return nil
-	}
-	var c Cache
-	testkit.Check(t, c.Read(signed, open, nil, count))
-	r := publishThrough(t, &c, dir, policy.IndexRPM, signedRPM(t, "1.2"))
-	written, _ := parseCurrent(r)
-	cached, _ := r.CachedEntries(written)
-	for _, e := range append(cached, testkit.Must(r.Packages())...) {
-		testkit.Check(t, count(e))
 	}
 	if len(parses) != 3 {
 		t.Errorf("3 packages were parsed %d times", len(parses))
@@ -101,7 +101,7 @@ func TestACachedIndexEqualsTheIndexOnDisk(t *testing.T) {
 	t.Parallel()
 	forFormatsWithLists(t, func(t *testing.T, kind policy.IndexFormat, files []string) {
 		dir := t.TempDir()
-		cached := publishThrough(t, new(Cache), dir, kind, files...)
+		cached := publishFiles(t, dir, kind, files...)
 		read := testkit.Must(Open(dir, kind, Repodata))
 		testkit.Check(t, read.Close())
 		if !reflect.DeepEqual(cached.packages, read.packages) {
@@ -119,7 +119,7 @@ func TestACachedIndexEqualsTheIndexOnDisk(t *testing.T) {
 func TestCachedEntriesHaveTheOrderOfTheLists(t *testing.T) {
 	t.Parallel()
 	// Debian's order of these versions differs from rpm's.
-	r := publishThrough(t, new(Cache), t.TempDir(), policy.IndexRPM, signedRPM(t, "1.0"), signedRPM(t, "1.a"), signedRPM(t, "1.1"))
+	r := publishFiles(t, t.TempDir(), policy.IndexRPM, signedRPM(t, "1.0"), signedRPM(t, "1.a"), signedRPM(t, "1.1"))
 	x, open := parseCurrent(r)
 	var want []repoindex.Entry
 	testkit.Check(t, x.Read(open, nil, func(e repoindex.Entry) error {
@@ -135,11 +135,10 @@ func TestADamagedListIsFoundAlthoughItsIndexIsCached(t *testing.T) {
 	t.Parallel()
 	forFormatsWithLists(t, func(t *testing.T, kind policy.IndexFormat, files []string) {
 		dir := t.TempDir()
-		var c Cache
-		r := publishThrough(t, &c, dir, kind, files...)
+		r := publishFiles(t, dir, kind, files...)
 		x, _ := parseCurrent(r)
 		testkit.Check(t, os.WriteFile(r.inIndexes(currentLink, x.Lists[0].Name), []byte("damaged"), 0o600))
-		if _, err := c.Open(dir, kind, Repodata); !errors.Is(err, ErrDamaged) {
+		if err := r.Discard(); !errors.Is(err, ErrDamaged) {
 			t.Errorf("got %v, want ErrDamaged", err)
 		}
 	})

@@ -68,10 +68,11 @@ type Repository struct {
 	format  *indexformat.Format
 	writer  writer
 	lock    *indexLock
-	cache   *Cache
+	cache   writtenIndex
 
 	toRestore bool // a damaged index counts as missing; see [OpenToRestore]
 	warnings  []string
+	renamed   []*Repository // see [Repository.Continue]
 
 	base string // path of the index that the next one continues
 	// fields are the index's fields that the publisher chooses.
@@ -182,23 +183,22 @@ type writer interface {
 // Only one process at a time can open an index; for others the error wraps [ErrInUse]. Call
 // [Repository.Close] at the end.
 func Open(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
-	return new(Cache).Open(dir, kind, name)
+	return open(dir, kind, name, false)
 }
 
 // OpenToRestore is like [Open], but treats a damaged index as missing instead of failing
 // with [ErrDamaged]. [Repository.Base] is then empty, and the caller should call
 // [Repository.Adopt].
 func OpenToRestore(dir string, kind policy.IndexFormat, name string) (*Repository, error) {
-	return new(Cache).OpenToRestore(dir, kind, name)
+	return open(dir, kind, name, true)
 }
 
-func open(dir string, kind policy.IndexFormat, name string, toRestore bool, cache *Cache) (*Repository, error) {
+func open(dir string, kind policy.IndexFormat, name string, toRestore bool) (*Repository, error) {
 	r, err := lock(dir, kind, name)
 	if err != nil {
 		return nil, err
 	}
 	r.toRestore = toRestore
-	r.cache = cache
 	if err := r.load(); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening repository %s: %w", dir, err), r.lock.Close())
 	}
@@ -268,7 +268,8 @@ func (r *Repository) inIndexes(names ...string) string {
 
 // read loads the published index, and resets all changes in memory.
 func (r *Repository) read() error {
-	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, cache: r.cache, toRestore: r.toRestore, warnings: r.warnings}
+	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, cache: r.cache, toRestore: r.toRestore, warnings: r.warnings, renamed: r.renamed}
+	defer r.continueRenamed()
 	r.base = r.Current()
 	dir := r.inIndexes(currentLink)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
@@ -312,10 +313,19 @@ func (r *Repository) Renew() { r.changed = true }
 // Continue adopts the packages and fields of other, the same index under another name, if
 // other has a later date than r.
 func (r *Repository) Continue(other *Repository) {
-	if other.date.After(r.date) {
+	r.renamed = append(r.renamed, other)
+	r.continueRenamed()
+}
+
+// continueRenamed implements [Repository.Continue], also after the changes were discarded.
+func (r *Repository) continueRenamed() {
+	for _, other := range r.renamed {
+		if !other.date.After(r.date) {
+			continue
+		}
 		r.base = other.base
 		r.fields = FieldsUnder(r.name(), other.fields)
-		r.packages = other.packages
+		r.packages = slices.Clone(other.packages)
 		r.date = other.date
 		r.changed = true
 	}

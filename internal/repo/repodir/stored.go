@@ -21,6 +21,8 @@ type Package struct {
 	// Entry is the package's index entry, as the signer would parse it. For apt, a package
 	// for all architectures is in every list, and Entry.List names the list in binary-all.
 	Entry repoindex.Entry
+
+	listed indexEntry // Entry as the index has it
 }
 
 // ReadPackage describes the package file at path for an index of the format kind. index is
@@ -38,7 +40,7 @@ func ReadPackage(kind policy.IndexFormat, index, path string) (Package, error) {
 	if err != nil {
 		return Package{}, fmt.Errorf("no index can list %s: %w", path, err)
 	}
-	return Package{Description: d, Path: path, SHA256: entry.SHA256, Entry: entry}, nil
+	return Package{Description: d, Path: path, SHA256: entry.SHA256, Entry: entry, listed: p}, nil
 }
 
 // Stored returns the packages in the pool (the directory of package files) of an index in

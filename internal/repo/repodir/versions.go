@@ -234,7 +234,8 @@ func packagesOf(entries []indexEntry) []retention.Package {
 // NotReplacedBy returns the entries of listed that would remain after adding files to an
 // index that has these entries. They are the packages that would be lost by starting a new
 // repository from files alone. fields are applied in order, as by [Repository.SetField].
-func NotReplacedBy(kind policy.IndexFormat, listed []repoindex.Entry, fields []deb822.Field, files []string) ([]repoindex.Entry, error) {
+// files must come from [ReadPackage].
+func NotReplacedBy(kind policy.IndexFormat, listed []repoindex.Entry, fields []deb822.Field, files []Package) ([]repoindex.Entry, error) {
 	// The repository exists only in memory, so its directory and name do not matter.
 	r, err := locate("", kind, "any")
 	if err != nil {
@@ -254,11 +255,7 @@ func NotReplacedBy(kind policy.IndexFormat, listed []repoindex.Entry, fields []d
 	}
 	sortEntries(r.packages)
 	for _, file := range files {
-		added, err := r.describe(file)
-		if err != nil {
-			return nil, fmt.Errorf("adding %s: %w", file, err)
-		}
-		r.insertEntry(added, r.replacedBy(added))
+		r.insertEntry(file.listed, r.replacedBy(file.listed))
 	}
 	r.DropOldVersions()
 	var left []repoindex.Entry

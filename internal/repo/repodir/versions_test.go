@@ -110,7 +110,7 @@ func TestFilesForTwoArchitecturesCanBeAddedBelowAFileForAllThatIsRemoved(t *test
 func TestANewRepositoryWithOneArchitectureWouldLackThePackageForAll(t *testing.T) {
 	t.Parallel()
 	listed := []repoindex.Entry{{Name: "hello", Version: "1", Architecture: "all", File: "pool/stable/hello_1_all.deb"}}
-	left := testkit.Must(repodir.NotReplacedBy(policy.IndexApt, listed, nil, []string{deb(t, "hello", "2", "amd64")}))
+	left := testkit.Must(repodir.NotReplacedBy(policy.IndexApt, listed, nil, []repodir.Package{testkit.Must(repodir.ReadPackage(policy.IndexApt, "stable", deb(t, "hello", "2", "amd64")))}))
 	if !slices.Equal(left, listed) {
 		t.Errorf("it would lack %v", left)
 	}

@@ -2,7 +2,6 @@ package rollback
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/remote"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
@@ -32,7 +32,7 @@ func (x *indexRollback) explainRefusal(refusal *history.Refusal) error {
 			"if %s is the bad version, run `%s`", other, x.command(x.argumentsWith(refusal.Name, refusal.Name+"="+other)...))
 	case errors.Is(refusal, history.ErrNotServed):
 		err := failure.Usagef("%s offers %s %s, but %s was signed after it, by a job that died or by a thief; nothing was changed",
-			x.repositoryName(), refusal.Name, words.Plain(refusal.Rival.SourceVersion), words.Plain(refusal.Other.SourceVersion))
+			x.place().String(), refusal.Name, words.Plain(refusal.Rival.SourceVersion), words.Plain(refusal.Other.SourceVersion))
 		return x.adviseNamingVersion(err, refusal.Name, refusal.Rival, refusal.Other)
 	case errors.Is(refusal, history.ErrMayBeFix):
 		err := failure.Usagef("%s %s has taken the place of the withdrawn version %s, so it may be the fix; nothing was changed",
@@ -75,9 +75,9 @@ func (r *rollback) adviseNamingVersion(err error, name string, choices ...histor
 }
 
 func (r *rollback) errNoRepository(t signindex.Target) error {
-	err := failure.Usagef("%s has no repository that reprosign publish has written for %v", r.repositoryName(), t.Name())
-	err = publish.AdviseWrongPlace(err, r.Remote)
-	if r.Remote != "" {
+	err := failure.Usagef("%s has no repository that reprosign publish has written for %v", r.place().String(), t.Name())
+	err = r.place().AdviseWrong(err)
+	if r.Dir == "" {
 		return err
 	}
 	return failure.Advise(err, "if the repository is on another machine, such as CI, or if another tool manages it, leave out --dir here; the command then says how to finish there")
@@ -190,8 +190,11 @@ func (x *indexRollback) findRemovable() []history.File {
 // release as bad. But that release may be the fix for the version that the directory
 // offers. So if the directory offers a lower version, the advice has a rollback command for
 // each of the two versions.
-func (r *rollback) adviseOnOutdated(ctx context.Context, refusal error) error {
-	if r.Remote != "" || errors.Is(refusal, publish.ErrWrongPlace) {
+func (r *rollback) adviseOnOutdated(refusal error) error {
+	switch {
+	case errors.Is(refusal, remote.ErrChanged):
+		return failure.Advise(refusal, "nothing was changed; run the command again")
+	case errors.Is(refusal, publish.ErrWrongPlace):
 		return refusal
 	}
 	// The refusal's own advice is for publish, and would restore one index without the files that are to leave.
@@ -199,7 +202,7 @@ func (r *rollback) adviseOnOutdated(ctx context.Context, refusal error) error {
 	var offered []string
 	for _, x := range r.indexes {
 		if len(offered) == 0 {
-			offered = x.findOlderOffers(ctx)
+			offered = x.findOlderOffers()
 		}
 	}
 	if len(offered) > 0 {
@@ -210,17 +213,16 @@ func (r *rollback) adviseOnOutdated(ctx context.Context, refusal error) error {
 }
 
 // findOlderOffers returns NAME=VERSION for each bad release of which the directory's index
-// lists only lower versions. VERSION is the highest of these.
-func (x *indexRollback) findOlderOffers(ctx context.Context) []string {
-	served, _, _ := x.site.Listing(ctx, x.index) // Without the entries, the advice is merely shorter.
+// lists only lower versions. VERSION is the highest of these, unless that is rolled back already.
+func (x *indexRollback) findOlderOffers() []string {
 	byVersion := func(a, b history.File) int { return x.format.CompareVersions(a.Version, b.Version) }
 	var arguments []string
 	for _, bad := range x.plan.Releases {
-		versions := slices.DeleteFunc(x.facts.knownFilesOf(served), func(f history.File) bool { return f.Name != bad.Name })
+		versions := slices.DeleteFunc(x.facts.knownFilesOf(x.served.Served.Entries()), func(f history.File) bool { return f.Name != bad.Name })
 		if len(versions) == 0 {
 			continue
 		}
-		if newest := slices.MaxFunc(versions, byVersion); byVersion(newest, bad) < 0 {
+		if newest := slices.MaxFunc(versions, byVersion); byVersion(newest, bad) < 0 && x.facts.Withdrawn[newest.SHA256] != history.WithdrawnByAdmin {
 			arguments = append(arguments, argumentFor(newest))
 		}
 	}
@@ -230,19 +232,21 @@ func (x *indexRollback) findOlderOffers(ctx context.Context) []string {
 // adviseOnRefusal adds advice to err for the case that the signer would refuse some indexes
 // of the plan. The command for all indexes is printed first, and then any for the indexes
 // that would pass alone.
-func (r *rollback) adviseOnRefusal(ctx context.Context, err error, refused []*signindex.Result) error {
+func (r *rollback) adviseOnRefusal(err error, plan *publish.Plan) error {
+	refused := plan.Refusals()
+	passing := slices.DeleteFunc(slices.Clone(r.indexes), func(x *indexRollback) bool { return !plan.Passes(x.index.Name()) })
 	// others are further packages that must be rolled back too for the indexes to pass.
 	var others []string
 	for _, result := range refused {
 		others = appendNew(others, result.ToRollBack...)
 	}
 	if len(others) > 0 {
-		err = r.adviseOthersAlone(err, r.findPassingAlone(ctx))
+		err = r.adviseOthersAlone(err, passing)
 		return failure.Advise(err, "nothing was changed; these packages must go back in the same index: `%s`", r.command(appendNew(r.arguments(), others...)...))
 	}
 	if len(refused) > 0 {
 		err = failure.Advise(err, "if an earlier version cannot be listed any more, add it as NAME=VERSION to go back further")
 	}
-	err = r.adviseOthersAlone(err, r.findPassingAlone(ctx))
+	err = r.adviseOthersAlone(err, passing)
 	return failure.Advise(err, "nothing was changed; when the cause is gone, run `%s`", r.command(r.arguments()...))
 }

@@ -7,21 +7,26 @@ import (
 	"strings"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/admin/statement"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/repo/indexrecord"
+	"github.com/reprosign/reprosign/internal/repo/publish"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
 // choose decides what the rollback does to each index. It collects the facts (the files
 // that each index has listed, their releases and their withdrawals), and has [history.Choose]
-// compute the plans from them. It changes nothing on the server or in the repository.
-func (r *rollback) choose(ctx context.Context) error {
-	if err := r.openIndexes(ctx); err != nil {
+// compute the plans from them. It first finishes an interrupted publication.
+func (r *rollback) choose(ctx context.Context, targets []signindex.Target) error {
+	if err := r.finishPending(ctx); err != nil {
+		return err
+	}
+	if err := r.openIndexes(ctx, targets); err != nil {
 		return err
 	}
 	for _, argument := range r.Packages {
@@ -30,6 +35,10 @@ func (r *rollback) choose(ctx context.Context) error {
 		}
 	}
 	if err := r.readFacts(ctx); err != nil {
+		return err
+	}
+	r.repeatLostRollbacks()
+	if err := r.checkNoReleaseIsLost(ctx); err != nil {
 		return err
 	}
 
@@ -84,38 +93,83 @@ func (r *rollback) updatePlans() error {
 	return err
 }
 
-// dropUnconcerned removes from r.indexes an index that the rollback does not affect, so
-// that it cannot hold up another index that is affected. If no index is affected, all
-// stay. They also stay on a remote (a bucket or a Git branch), because the rollback also
-// delivers the packages of an interrupted publishing job.
+// dropUnconcerned removes from r.indexes an index that the rollback does not affect, so that it
+// cannot hold up another index that is affected. If no index is affected, all stay. An index
+// also stays if its site shows what clients get, because the rollback then delivers the packages
+// of an interrupted job too.
 func (r *rollback) dropUnconcerned() {
-	if r.Remote != "" {
-		return
-	}
 	concerned := slices.DeleteFunc(slices.Clone(r.indexes), func(x *indexRollback) bool {
 		// The index is unaffected if the plan concerns none of its packages, and the releases
 		// in r.unlisted have no package for it.
-		return len(x.plan.Offers) == 0 && len(x.plan.Bad) == 0 && len(x.facts.attemptsAt(r.unlisted...)) == 0
+		return x.facts.Host == nil && len(x.plan.Offers) == 0 && len(x.plan.Bad) == 0 && len(x.facts.attemptsAt(r.unlisted...)) == 0
 	})
 	if len(concerned) > 0 {
 		r.indexes = concerned
 	}
 }
 
-// openIndexes sets r.indexes to the indexes of the repository. It leaves out an index that
-// was never signed, and fails if none remains.
-func (r *rollback) openIndexes(ctx context.Context) error {
-	targets, err := signindex.Find(r.publisher, r.Index, r.siteDir())
+// findTargets returns the indexes of the repository.
+func (r *rollback) findTargets(ctx context.Context) ([]signindex.Target, error) {
+	if r.publishes() {
+		if err := r.site.Load(ctx); err != nil {
+			return nil, err
+		}
+	}
+	targets, err := signindex.Find(r.publisher, r.Index, r.place().Dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, t := range targets {
-		if r.publishes() && !t.IsPublishedIn(r.site.Dir) {
-			return r.errNoRepository(t)
+		if r.publishes() && !t.IsPublishedIn(r.place().Dir) {
+			return nil, r.errNoRepository(t)
 		}
+	}
+	return targets, nil
+}
+
+// finishPending finishes an interrupted publication in the repository. It refuses instead if that
+// brings a higher version of a package that the user has named without a version. The user means
+// the version that clients have, and the pending one may be its fix.
+func (r *rollback) finishPending(ctx context.Context) error {
+	if !r.publishes() {
+		return nil
+	}
+	for _, x := range r.state.Indexes {
+		for _, argument := range r.Packages {
+			name := strings.TrimSuffix(argument, "=")
+			served, pending := newestNamed(x, x.Served.Entries(), name), newestNamed(x, x.Pending, name)
+			if served == nil || pending == nil || x.Format.CompareVersions(pending.Version, served.Version) <= 0 {
+				continue
+			}
+			err := failure.Usagef("%v offers %s %s, but an interrupted run was about to publish %s; nothing was changed",
+				r.place(), name, words.Plain(served.SourceVersion), words.Plain(pending.SourceVersion))
+			return r.adviseNamingVersion(err, name, indexrecord.FileOf(*served), indexrecord.FileOf(*pending))
+		}
+	}
+	return r.state.FinishPending(ctx)
+}
+
+// newestNamed returns the highest version among the entries of x whose package or source is
+// called name, or nil.
+func newestNamed(x *publish.IndexState, entries []repoindex.Entry, name string) (newest *repoindex.Entry) {
+	for i, e := range entries {
+		if (e.Name == name || e.Source == name) && (newest == nil || x.Format.CompareVersions(e.Version, newest.Version) > 0) {
+			newest = &entries[i]
+		}
+	}
+	return newest
+}
+
+// openIndexes sets r.indexes to targets. It leaves out an index that was never signed, and fails
+// if none remains.
+func (r *rollback) openIndexes(ctx context.Context, targets []signindex.Target) error {
+	for i, t := range targets {
 		x, err := r.openIndex(ctx, t)
 		if err != nil {
 			return err
+		}
+		if r.publishes() {
+			x.served = r.state.Indexes[i]
 		}
 		if x.facts.isSigned {
 			r.indexes = append(r.indexes, x)
@@ -125,14 +179,6 @@ func (r *rollback) openIndexes(ctx context.Context) error {
 		return failure.Usagef("%v has never been signed, so there is nothing to roll back", targets[0].Name())
 	}
 	return nil
-}
-
-// siteDir returns the directory that has the repository or the copy of the remote, or "".
-func (r *rollback) siteDir() string {
-	if !r.publishes() {
-		return ""
-	}
-	return r.site.Dir
 }
 
 func (r *rollback) openIndex(ctx context.Context, t signindex.Target) (*indexRollback, error) {
@@ -242,21 +288,12 @@ func (r *rollback) readFacts(ctx context.Context) error {
 			isIncomplete = true
 		}
 	}
-	// For a remote repository, also read which files its clients really get.
 	for _, x := range r.indexes {
 		if err := x.readHost(ctx); err != nil {
 			return err
 		}
 	}
-	// After a restore of the server from a backup, the user must normally run publish
-	// first, so that the server records the releases that it has lost. checkNoReleaseIsLost
-	// enforces that. But publish fails while a version is listed that was requested with a
-	// stolen key. So skip the check if the rollback concerns only versions that the remote
-	// does not serve.
-	if r.namesOnlyUnservedVersions() {
-		return nil
-	}
-	return r.checkNoReleaseIsLost(ctx)
+	return nil
 }
 
 // filesFor returns the files that the user has passed for the participant at position.

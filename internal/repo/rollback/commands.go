@@ -68,19 +68,16 @@ func (r *rollback) commandFor(index signindex.Name, placeFlags, packages []strin
 
 // placeFlags returns the --remote or --dir flag that the user passed, if any.
 func (r *rollback) placeFlags() []string {
-	switch {
-	case r.Remote != "":
-		return []string{"--remote", r.site.Remote}
-	case r.Dir != "":
-		return []string{"--dir", r.Dir}
+	if !r.publishes() {
+		return nil
 	}
-	return nil
+	return r.place().Flags()
 }
 
 // findPlaceFlags returns the --remote or --dir flag for the repository of index, which need
 // not be part of the rollback. It returns nil if that repository is not known.
 func (r *rollback) findPlaceFlags(index signindex.Target) []string {
-	if index.IsPublishedIn(r.siteDir()) {
+	if index.IsPublishedIn(r.place().Dir) {
 		return r.placeFlags()
 	}
 	if dir := findRepository(index); dir != "" {
@@ -101,11 +98,11 @@ func (r *rollback) finishCommand() string {
 
 // publishCommand returns the command that publishes the repository with further arguments.
 func (r *rollback) publishCommand(arguments ...string) string {
-	place := []string{cmp.Or(r.Dir, findRepository(r.indexes[0].index), unknownDir)}
-	if r.Remote != "" {
-		place = r.placeFlags()
+	place := r.place()
+	if !r.publishes() {
+		place.Dir = cmp.Or(findRepository(r.indexes[0].index), unknownDir)
 	}
-	return r.Invocation.Here(slices.Concat([]string{"publish"}, place, r.Index.Flags(), arguments)...)
+	return r.Invocation.Here(slices.Concat([]string{"publish"}, place.Arguments(), r.Index.Flags(), arguments)...)
 }
 
 func removeFlags(files []history.File) []string {

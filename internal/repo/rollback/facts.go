@@ -57,7 +57,7 @@ func newRollbackFacts(conn *bus.Conn, t signindex.Target, format *indexformat.Fo
 		},
 		conn:     conn,
 		index:    bus.IndexName(t.Name()),
-		suites:   append([]string{t.Suite.Name}, t.Index.Also...),
+		suites:   t.CountedSuites(),
 		releases: map[string][]*bus.ReleaseStatus{},
 	}
 	if last != nil {

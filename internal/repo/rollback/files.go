@@ -24,7 +24,7 @@ func (x *indexRollback) readStoredCopies(names ...string) error {
 	if !x.publishes() {
 		return nil
 	}
-	stored, err := x.index.Stored(x.site.Dir, names)
+	stored, err := x.index.Stored(x.place().Dir, names)
 	for _, p := range stored {
 		if _, known := x.copies[p.SHA256]; !known {
 			x.copies[p.SHA256] = p
@@ -52,7 +52,7 @@ func (x *indexRollback) fetchReturning(ctx context.Context) error {
 // file from the server.
 func (x *indexRollback) findCopy(ctx context.Context, name string, sha256 attest.Digest) (repodir.Package, error) {
 	if x.publishes() {
-		if err := x.site.Fetch(ctx, name); err != nil {
+		if err := x.state.FetchNamed(ctx, name); err != nil {
 			return repodir.Package{}, err
 		}
 	}

@@ -152,8 +152,8 @@ func (x *indexRollback) findHigherFiles(c history.Change) []history.File {
 }
 
 // mayBeInstalled reports whether machines may have installed f. It assumes so unless the
-// repository is on a remote (a bucket or a Git branch). On a remote, f counts if it is
-// served now. A bad file also counts if the remote still has its evidence, which shows
+// site shows what clients get. Then f counts if it is served now. A bad file also counts if
+// the site still has its evidence, which shows
 // that it was served earlier.
 func (x *indexRollback) mayBeInstalled(f history.File) bool {
 	host := x.facts.Host

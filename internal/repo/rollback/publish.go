@@ -3,28 +3,59 @@ package rollback
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
+	"github.com/reprosign/reprosign/attest/evidence"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repo/publish"
-	"github.com/reprosign/reprosign/internal/repo/remote"
 )
 
-func publicationsOf(indexes []*indexRollback) []publish.Publication {
-	var changes []publish.Publication
-	for _, x := range indexes {
-		changes = append(changes, x.publication())
+// check tests the rollback without signing anything. For each index, it checks that the returning
+// files, the older packages that are to be listed again, may be listed. If the command publishes,
+// it also fetches these files, and returns the checked plan of the publication.
+func (r *rollback) check(ctx context.Context) (*publish.Plan, error) {
+	var changes []publish.Change
+	for _, x := range r.indexes {
+		// A stolen key affects all files of a release, so do not suggest rolling back the
+		// other index alone.
+		if err := x.checkNotStopped(ctx); err != nil {
+			return nil, err
+		}
+		if err := x.checkReturningAreAllowed(ctx); err != nil {
+			return nil, r.adviseOthersAlone(err, r.without(x))
+		}
+		if err := x.fetchReturning(ctx); err != nil {
+			return nil, r.adviseOthersAlone(err, r.without(x))
+		}
+		changes = append(changes, x.change())
 	}
-	return changes
+	if !r.publishes() {
+		return nil, nil
+	}
+
+	edits, err := r.state.ReadEdits(ctx, changes...)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := publish.NewPlan(r.state, edits)
+	if err != nil {
+		return nil, err
+	}
+	switch err := plan.Check(ctx); {
+	case errors.Is(err, publish.ErrStale):
+		return nil, r.adviseOnOutdated(err)
+	case errors.Is(err, publisher.ErrRefused) || errors.Is(err, evidence.ErrNotVerified):
+		return nil, r.adviseOnRefusal(err, plan)
+	default:
+		return plan, err
+	}
 }
 
-// publication returns the change that the rollback's plan makes to the index: it removes
-// the bad files, and adds older files again, which must already have been fetched. Awaited
-// lists the files whose versions the signer may refuse until it has seen the admins' new
-// permissions and withdrawals.
-func (x *indexRollback) publication() publish.Publication {
-	change := publish.Publication{
+// change returns what the rollback does to the index: it removes the bad files, and adds older
+// files again, which must already have been fetched.
+func (x *indexRollback) change() publish.Change {
+	change := publish.Change{
 		Name:       x.index.Name(),
 		IsRollback: true,
 		// The bad files are deleted, so that clients with an older index cannot install them either.
@@ -40,59 +71,33 @@ func (x *indexRollback) publication() publish.Publication {
 	return change
 }
 
-// uploadReturning uploads the older files that the indexes will list again, if the
-// repository is remote (a bucket or a Git branch). If there is nothing to upload but an
-// index will be signed, it checks for write access instead.
-func (r *rollback) uploadReturning(ctx context.Context) error {
-	if !r.publishes() {
+// execute gets the checked indexes signed, and delivers them. It does so even if the rollback
+// changes nothing, because that supersedes a signed index that the site does not serve.
+func (r *rollback) execute(ctx context.Context, plan *publish.Plan) error {
+	err := plan.Execute(ctx)
+	switch {
+	case err == nil:
+		r.reportResult()
 		return nil
-	}
-	return r.site.UploadPackages(ctx)
-}
-
-// publish gets the new indexes signed, and makes them available to clients. It does so even
-// if the plan changes nothing, because that completes a run that was interrupted after
-// signing, and supersedes a signed index that the remote does not serve.
-func (r *rollback) publish(ctx context.Context) error {
-	err := r.site.Publish(ctx, publicationsOf(r.indexes), r.report)
-	if errors.Is(err, remote.ErrChanged) {
-		return err // The rollback starts again by itself.
-	}
-	if err != nil && r.Remote != "" && !r.changesAnyIndex() {
+	case !r.changesAnyIndex():
 		return failure.Advise(err, "the served indexes list no bad version; to repeat what has failed, run `%s`", r.command(r.arguments()...))
 	}
-	if err != nil {
-		return failure.Advise(err, "the admins have signed the rollback, but it is not published; to finish it, run `%s`", r.command(r.arguments()...))
-	}
-	for _, x := range r.indexes {
-		if err := x.checkOffers(ctx); err != nil {
-			return err
-		}
-	}
-	r.reportResult()
-	return nil
+	return failure.Advise(err, "the admins have signed the rollback, but it is not published; to finish it, run `%s`", r.command(r.arguments()...))
 }
 
-// checkOffers checks that clients get the planned files from the last signed index. If the
-// repository is a local directory, they may not: another run may have changed the directory
-// meanwhile, or this run may have completed an interrupted publication there.
-func (x *indexRollback) checkOffers(ctx context.Context) error {
-	if x.Remote != "" {
-		return nil // Any other signature would have made the rollback start again.
+// without returns r.indexes without x.
+func (r *rollback) without(x *indexRollback) []*indexRollback {
+	return slices.DeleteFunc(slices.Clone(r.indexes), func(other *indexRollback) bool { return other == x })
+}
+
+// adviseOthersAlone adds to err, the error of one index, a command for each of others that
+// has something to roll back. Each command rolls back only that index.
+func (r *rollback) adviseOthersAlone(err error, others []*indexRollback) error {
+	for _, x := range others {
+		if len(x.plan.Bad) > 0 || x.plan.ChangesIndex() {
+			name := x.index.Name()
+			err = failure.Advise(err, "to roll back only %v, run `%s`", name, r.commandFor(name, r.placeFlags(), r.arguments()))
+		}
 	}
-	last, err := x.readLastSigned(ctx)
-	if err != nil {
-		return err
-	}
-	if last == nil {
-		return fmt.Errorf("the server has lost %v during the rollback", x.index.Name())
-	}
-	differences := x.plan.CompareWith(x.format, last.Packages)
-	if len(differences) == 0 {
-		return nil
-	}
-	first := differences[0]
-	err = fmt.Errorf("the index has changed during the rollback: for %s, it offers %s instead of %s",
-		x.describeSlots(first.Slot), versionOf(first.Before), versionOf(first.After))
-	return failure.Advise(err, "to see what is left to do, run `%s`", x.command(x.arguments()...))
+	return err
 }

@@ -63,7 +63,7 @@ func (x *indexRollback) reportOffers() {
 		versions := words.Plain(source) + " " + x.describeVersions(source, offered)
 		switch {
 		case slices.ContainsFunc(x.plan.Offers, history.Change.Differs):
-			x.Done("%s now offers %s", x.repositoryName(), versions)
+			x.Done("%s now offers %s", x.place().String(), versions)
 		case x.changesAnyIndex() || x.hasWithdrawn():
 			x.Done("%v offers %s, as before", x.index.Name(), versions)
 		default:

@@ -16,6 +16,7 @@ import (
 	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/repo/publish"
+	"github.com/reprosign/reprosign/internal/repo/remote"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
@@ -37,11 +38,11 @@ type Options struct {
 
 // Run withdraws a bad release, signs the admins' permission for the previous versions
 // where that is required, and publishes them through pub. A repository has one index, or
-// two if it serves both apt and rpm. RollBack makes one plan for the selected indexes, and
+// two if it serves both apt and rpm. Run makes one plan for the selected indexes, and
 // checks the whole plan before it prompts the user or signs anything. It calls report with
 // the result of each index that was signed or refused.
 //
-// RollBack goes as far as the available keys and the repository allow, and reports the
+// Run goes as far as the available keys and the repository allow, and reports the
 // remaining steps. Calling it again resumes an interrupted rollback.
 func Run(ctx context.Context, c statement.Client, pub *publisher.Client, q Options, report func(*signindex.Result) error) error {
 	if q.Dir != "" && q.Remote != "" {
@@ -52,21 +53,26 @@ func Run(ctx context.Context, c statement.Client, pub *publisher.Client, q Optio
 		return err
 	}
 	defer func() { _ = os.RemoveAll(downloads) }() // The repository has its own copies.
-	r := &rollback{Client: c, Options: q, publisher: pub, conn: pub.Conn, report: report, downloads: downloads}
-	switch {
-	case q.Remote != "":
-		// OnRemote calls run again if another job changes the remote meanwhile.
-		return publish.OnRemote(ctx, pub, q.Remote, func(site *publish.Site) error { return r.run(ctx, site) })
-	case q.Dir != "":
-		return r.run(ctx, publish.InDirectory(pub, q.Dir))
+	r := &rollback{Client: c, Options: q, publisher: pub, conn: pub.Conn, downloads: downloads}
+	if q.Dir == "" && q.Remote == "" {
+		return r.run(ctx)
 	}
-	return r.run(ctx, nil)
+	r.site, err = publish.OpenSite(pub, publish.Change{Dir: q.Dir, Remote: q.Remote, IsRollback: true}, report)
+	if err != nil {
+		return err
+	}
+	defer r.site.Close()
+	for {
+		if again, err := r.site.Restart(ctx, r.run(ctx)); !again {
+			return err
+		}
+	}
 }
 
 // rollback is the state of one call of [Run]. Package history chooses the plan;
 // this type collects the facts for that choice, checks the plan, and carries it out.
 //
-// The embedded Rollback has the user's arguments. They and the fields declared here last
+// The embedded Options has the user's arguments. They and the fields declared here last
 // for the whole call. The embedded rollbackAttempt is reset by each call of
 // [rollback.run].
 type rollback struct {
@@ -76,8 +82,8 @@ type rollback struct {
 
 	publisher *publisher.Client
 	conn      *bus.Conn
-	report    func(*signindex.Result) error
-	downloads string // a temporary directory
+	site      publish.Site // nil if nothing is published
+	downloads string       // a temporary directory
 
 	confirmed *rollbackStatements // the statements that the user has confirmed; nil until then
 	// foundNothingBad is true if the previous attempt found no bad release, for example
@@ -88,7 +94,7 @@ type rollback struct {
 // rollbackAttempt is the state of one attempt. If another job changes the remote meanwhile,
 // the rollback discards this state and starts again.
 type rollbackAttempt struct {
-	site *publish.Site // nil if nothing is published
+	state *publish.State // nil without a site
 
 	indexes []*indexRollback // the indexes that go back
 	// bystanders are the indexes that do not go back, for example because --index excludes
@@ -109,32 +115,43 @@ type indexRollback struct {
 	*rollback
 
 	index  signindex.Target
+	served *publish.IndexState // nil without a site
 	format *indexformat.Format
 	copies map[attest.Digest]repodir.Package // the package files on this machine
 	facts  *rollbackFacts                    // the history of the index, from which the plan is chosen
 	plan   *history.Plan                     // set by [rollback.choose]
 }
 
-// run makes one attempt at the rollback: it chooses a plan, checks it, gets the user's
-// confirmation, signs the statements, and publishes. site is nil if nothing is to be
-// published.
-func (r *rollback) run(ctx context.Context, site *publish.Site) error {
-	r.rollbackAttempt = rollbackAttempt{site: site}
-	if err := r.choose(ctx); err != nil {
+// run makes one attempt at the rollback. It chooses what returns, and then publishes that like
+// [publish.Run], with the admins' signatures between the check and the execution.
+func (r *rollback) run(ctx context.Context) (err error) {
+	r.rollbackAttempt = rollbackAttempt{}
+	targets, err := r.findTargets(ctx)
+	if err != nil {
 		return err
+	}
+	if r.publishes() {
+		if r.state, err = publish.Read(ctx, r.site, targets); err != nil {
+			return err
+		}
+		defer func() { err = r.state.Close(ctx, err) }()
+	}
+
+	if err := r.choose(ctx, targets); err != nil {
+		return r.unlessOvertaken(ctx, err)
 	}
 	if err := r.pinBadReleases(); err != nil {
 		return err
 	}
-
-	// Find the withdrawals and permissions that the admins have yet to sign.
 	statements, err := r.findMissingStatements(ctx)
 	if err != nil {
 		return err
 	}
 	r.showPlan(statements)
+
 	// A withdrawal is hard to undo, so the checks and uploads come before it.
-	if err := r.check(ctx); err != nil {
+	plan, err := r.check(ctx)
+	if err != nil {
 		return err
 	}
 	signing, err := r.prepareSigning(statements)
@@ -144,23 +161,34 @@ func (r *rollback) run(ctx context.Context, site *publish.Site) error {
 	if err := r.confirmOnce(ctx, statements); err != nil {
 		return err
 	}
-	// Upload the older packages that the indexes are to list again.
-	if err := r.uploadReturning(ctx); err != nil {
-		return err
+	if r.publishes() {
+		if err := plan.UploadPackages(ctx); err != nil {
+			return err
+		}
 	}
 
 	defer r.warnOfOtherIndexes(ctx)
-	// This submits the withdrawals. If other admins still have to sign a permission, it
-	// returns an error that tells the user how to finish.
+	// If other admins still have to sign a permission, the error tells the user how to finish.
 	if err := signing.sign(ctx); err != nil {
 		return err
 	}
 	r.hintForges(ctx)
-	if site == nil {
+	if !r.publishes() {
 		r.hintPublishing()
 		return nil
 	}
-	return r.publish(ctx)
+	return r.execute(ctx, plan)
+}
+
+// unlessOvertaken returns err, or an error for [publish.Site.Restart] if err may come from
+// another job's new index.
+func (r *rollback) unlessOvertaken(ctx context.Context, err error) error {
+	if r.publishes() {
+		if overtaken := r.state.CheckIsCurrent(ctx); errors.Is(overtaken, remote.ErrChanged) {
+			return failure.Advise(overtaken, "run the command again")
+		}
+	}
+	return err
 }
 
 // pinBadReleases rewrites r.Packages to name the bad versions explicitly, so that later
@@ -181,10 +209,10 @@ func (r *rollback) pinBadReleases() error {
 // publishes reports whether the command changes a repository itself.
 func (r *rollback) publishes() bool { return r.site != nil }
 
-// repositoryName returns the remote or the directory, for messages.
-func (r *rollback) repositoryName() string {
-	if r.Remote != "" {
-		return r.site.Remote
+// place returns where the repository is, or the zero value if nothing is published.
+func (r *rollback) place() publish.Place {
+	if !r.publishes() {
+		return publish.Place{}
 	}
-	return r.Dir
+	return r.site.Place()
 }

@@ -18,7 +18,7 @@ func isStoppedByTheft(ctx context.Context, c *publisher.Client, t signindex.Targ
 	if len(c.Policy.Stolen) == 0 {
 		return false, nil
 	}
-	decisions, err := c.Conn.FileDecisions(ctx, append([]string{t.Suite.Name}, t.Index.Also...), []attest.Digest{file})
+	decisions, err := c.Conn.FileDecisions(ctx, t.CountedSuites(), []attest.Digest{file})
 	if err != nil {
 		return false, publisher.AdviseRetry(err)
 	}

@@ -33,6 +33,9 @@ func (t Target) CountsSuite(suite string) bool {
 	return t.Suite.Name == suite || slices.Contains(t.Index.Also, suite)
 }
 
+// CountedSuites returns the suites for which [Target.CountsSuite] is true.
+func (t Target) CountedSuites() []string { return append([]string{t.Suite.Name}, t.Index.Also...) }
+
 // publishingAdvice returns advice on how to publish the packages of suite without releasing
 // them again in another suite.
 func publishingAdvice(p *policy.Policy, suite string, format policy.IndexFormat) string {

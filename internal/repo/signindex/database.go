@@ -41,9 +41,9 @@ func (x *Index) readDatabase() (*coverage.Listing, error) {
 	return listing, nil
 }
 
-// FilesDatabase is pacman's NAME.files, which is stored beside NAME.db and also lists the
+// filesDatabase is pacman's NAME.files, which is stored beside NAME.db and also lists the
 // files of each package.
-type FilesDatabase struct {
+type filesDatabase struct {
 	path       string
 	index      *Index // nil if it cannot be read
 	unreadable error
@@ -53,7 +53,7 @@ type FilesDatabase struct {
 // An unreadable files database is not an error, and is recorded in the result. It fails if
 // x is unreadable or is itself a files database, or if the two databases list different
 // packages.
-func (x *Index) readFilesDatabase() (*FilesDatabase, error) {
+func (x *Index) readFilesDatabase() (*filesDatabase, error) {
 	if !x.Format.FilesDatabase {
 		return nil, nil
 	}
@@ -65,7 +65,7 @@ func (x *Index) readFilesDatabase() (*FilesDatabase, error) {
 		return nil, failure.Advise(failure.Usagef("%s is a files database", x.Path), "name the database NAME.db; NAME.files beside it is signed with it")
 	}
 	dir, name, ending := SplitName(x.Path, PackagesKind)
-	f := &FilesDatabase{path: dir + name + FilesKind + ending}
+	f := &filesDatabase{path: dir + name + FilesKind + ending}
 	if _, err := os.Stat(f.path); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

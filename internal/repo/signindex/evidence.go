@@ -12,24 +12,11 @@ import (
 	"github.com/reprosign/reprosign/internal/repo/evidencedir"
 )
 
-// WithEvidenceWriter calls sign with a writer for the evidence directory of the repository
-// at root. It first updates the withdrawals and policies there, because clients need them
-// even if the index is delayed or refused. At the end it warns about indexes that a restore
-// from backup has lost.
-func WithEvidenceWriter(ctx context.Context, c *publisher.Client, root, suite string, sign func(context.Context, *evidencedir.Writer) (*Result, error)) (*Result, error) {
-	writer := NewEvidenceWriter(c, root)
-	defer writer.WarnOfLostIndexes()
-	return RefreshAndSign(ctx, c, writer, suite, sign)
-}
-
-// NewEvidenceWriter returns a writer for the evidence of the repository in root.
-func NewEvidenceWriter(c *publisher.Client, root string) *evidencedir.Writer {
-	return &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
-}
-
-// RefreshAndSign is like [WithEvidenceWriter], but uses the given writer and does
-// not warn about lost indexes.
-func RefreshAndSign(ctx context.Context, c *publisher.Client, writer *evidencedir.Writer, suite string, sign func(context.Context, *evidencedir.Writer) (*Result, error)) (*Result, error) {
+// OpenEvidence returns a writer for the evidence directory of the repository at root. It first
+// updates the withdrawals and policies there, because clients need them even if the index is
+// delayed or refused. Call [CloseEvidence] at the end.
+func OpenEvidence(ctx context.Context, c *publisher.Client, root, suite string) (*evidencedir.Writer, error) {
+	writer := &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
 	// After a change of policy, inclusion proofs are unavailable until the log has
 	// published that policy. Do not wait for that here: the index request waits for it, and
 	// reports the reason.
@@ -38,15 +25,19 @@ func RefreshAndSign(ctx context.Context, c *publisher.Client, writer *evidencedi
 		return nil, publisher.AdviseRetry(err)
 	}
 	writer.Prove = c.Prover(c.Deadline).WithProof
-	result, err := sign(ctx, writer)
-	// The refusal may be due to a withdrawal or policy that arrived after the refresh
-	// above.
-	if errors.Is(err, publisher.ErrRefused) && ctx.Err() == nil {
+	return writer, nil
+}
+
+// CloseEvidence ends the use of a writer from [OpenEvidence]. outcome is the error with which
+// the work has ended, or nil. It warns about indexes that a restore from backup has lost.
+func CloseEvidence(ctx context.Context, writer *evidencedir.Writer, suite string, outcome error) {
+	// The refusal may be due to a withdrawal or policy that has arrived meanwhile.
+	if errors.Is(outcome, publisher.ErrRefused) && ctx.Err() == nil {
 		if err := writer.RefreshAndWarn(ctx, suite); err != nil {
-			c.Progress.Warnf("%v", err)
+			writer.Progress.Warnf("%v", err)
 		}
 	}
-	return result, err
+	writer.WarnOfLostIndexes()
 }
 
 // serveEvidence writes bundle, the evidence of the signed index, and the evidence of its

@@ -2,6 +2,7 @@ package signindex
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -27,8 +28,9 @@ type Signed struct {
 	name     Name
 	Request  attest.Digest
 	Content  []byte
-	evidence []byte
-	Cache    repodir.Cache // parsed packages of an rpm index, reused when the next index is written
+	evidence []byte // nil until it is downloaded
+
+	Provisions repodir.Provisions // empty after [SignedFrom]
 }
 
 // LastSigned downloads the last signed version of an index. It returns nil if none was signed.
@@ -44,6 +46,22 @@ func LastSigned(ctx context.Context, c *publisher.Client, t Target) (*Signed, er
 func LastStatus(ctx context.Context, c *publisher.Client, n Name) (*bus.IndexStatus, error) {
 	last, err := c.Conn.LastIndex(ctx, bus.IndexName{Suite: n.Suite, Index: n.Index})
 	return last, publisher.AdviseRetry(err)
+}
+
+// CheckIsLast returns the error of [ErrOvertaken] if the last signed version of the index n has
+// another request than the given one.
+func CheckIsLast(ctx context.Context, c *publisher.Client, n Name, request attest.Digest) error {
+	last, err := LastStatus(ctx, c, n)
+	if err == nil && last != nil && last.Request != request {
+		return ErrOvertaken(n)
+	}
+	return err
+}
+
+// SignedFrom returns the signed index of a request without a download, from a local copy with
+// the given content and packages.
+func SignedFrom(n Name, request attest.Digest, content []byte, packages []repoindex.Entry) *Signed {
+	return &Signed{name: n, Request: request, Content: content, Packages: packages}
 }
 
 // DownloadSigned downloads the signed index of a request, and reads its packages.
@@ -104,7 +122,7 @@ func readPackages(ctx context.Context, c *publisher.Client, x *Signed, t Target)
 		return err
 	}
 	seen := map[attest.Digest]bool{}
-	return x.Cache.Read(parsed, ListOpener(ctx, c, x), t.Index.MayMiss, func(e repoindex.Entry) error {
+	return x.Provisions.Read(parsed, ListOpener(ctx, c, x), t.Index.MayMiss, func(e repoindex.Entry) error {
 		if !seen[e.SHA256] { // Other tools repeat an architecture-independent package in every list.
 			seen[e.SHA256] = true
 			x.Packages = append(x.Packages, e)
@@ -129,6 +147,13 @@ func ListOpener(ctx context.Context, c *publisher.Client, x *Signed) repodir.Ope
 // and returns the decision. It cannot verify that x is the latest signed version; for that
 // the coordinator is trusted.
 func VerifySigned(ctx context.Context, c *publisher.Client, x *Signed) (attest.IndexDecision, error) {
+	if x.evidence == nil {
+		data, err := c.Conn.IndexEvidence(ctx, x.Request)
+		if err != nil {
+			return attest.IndexDecision{}, publisher.AdviseRetry(err)
+		}
+		x.evidence = data
+	}
 	var report *evidence.IndexReport
 	_, err := c.WithProof(ctx, x.evidence, func(data []byte) (err error) {
 		_, report, err = verifyIndex(data, c.Trust, "the index file", bytes.NewReader(x.Content))
@@ -148,7 +173,28 @@ func VerifySigned(ctx context.Context, c *publisher.Client, x *Signed) (attest.I
 func (x *Signed) TwinOfMain() string { return repodir.TwinOfMain(x.Content) }
 
 // ErrOvertaken returns the error for an index that another job has got signed in the
-// meantime. It matches [remote.ErrChanged], so [publish.OnRemote] restarts.
+// meantime. It matches [remote.ErrChanged], so a publication on a remote starts again.
 func ErrOvertaken(n Name) error {
 	return failure.Mark(fmt.Errorf("another job has had %v signed", n), remote.ErrChanged)
+}
+
+// Served describes an index in a repository, according to the evidence beside it.
+type Served struct {
+	Name
+	Request attest.Digest
+	Decided attest.Time
+}
+
+// ReadServed reads the evidence beside the index file at path. It fails unless the evidence
+// is about that file, but verifies no signature.
+func ReadServed(path string, format *indexformat.Format) (Served, error) {
+	bundle, request, err := ReadEvidence(format.EvidencePath(path))
+	if err != nil {
+		return Served{}, err
+	}
+	if same, err := FileMatches(path, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size}); !same {
+		return Served{}, cmp.Or(err, fmt.Errorf("%s has the evidence of another index", path))
+	}
+	decision, err := attest.ParseIndexDecision(bundle.Decision.Envelope.Payload)
+	return Served{Name: NameOf(request), Request: bundle.Request.Digest(), Decided: decision.Decided}, err
 }

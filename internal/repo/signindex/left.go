@@ -50,15 +50,6 @@ func (x *Index) ReadEntries() ([]repoindex.Entry, error) {
 	return entries, err
 }
 
-// ListedOf returns the set of the files of entries.
-func ListedOf(entries []repoindex.Entry) Listed {
-	files := make(Listed, len(entries))
-	for _, e := range entries {
-		files[attest.KeyOf(e.SHA256)] = e.File
-	}
-	return files
-}
-
 // Left returns the sorted paths of the files in before that the signed index at path no
 // longer lists, or nil if it cannot read that index. It calls warn if the index's decision
 // also records the removal of files that are not in before. That happens when a repository
@@ -68,12 +59,6 @@ func (before Listed) Left(path string, warn func(format string, args ...any)) []
 	if err != nil {
 		return nil
 	}
-	return before.LeftOut(x, path, warn)
-}
-
-// LeftOut is like [Listed.Left], for an index x that was parsed before it was moved to
-// path.
-func (before Listed) LeftOut(x *Index, path string, warn func(format string, args ...any)) []string {
 	if n := before.countUnknownRemovals(x.Format.EvidencePath(path)); n > 0 {
 		warn("the new index lacks at least %s that another run had added; publish the packages of that run again if clients need them", words.Count(n, "package"))
 	}

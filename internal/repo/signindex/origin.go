@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/repo/verdict"
 )
 
@@ -12,6 +13,7 @@ import (
 // index that another program has written has none.
 type Origin struct {
 	Dir     string   // the repository, or the local copy of a remote
+	Place   []string // the flags with which rollback names the repository
 	Name    Name     // as the user's flags name the index
 	Command []string // the first arguments of the command that publishes in this repository
 
@@ -23,12 +25,16 @@ type Origin struct {
 	// to go back.
 	Awaited []string
 
-	// Fetch downloads packages from a remote into Dir. It is nil for a directory.
-	Fetch func(ctx context.Context, files []string) error
+	Site Site
 }
 
-// isRemote reports whether the repository is on another host. o may be nil.
-func (o *Origin) isRemote() bool { return o != nil && o.Fetch != nil }
+// Site is what a request needs from the place that serves its index.
+type Site interface {
+	// Fetch ensures that the local files with these paths in the repository have their content.
+	Fetch(ctx context.Context, files []string) error
+	// Announce is called before each request for a signature.
+	Announce(ctx context.Context, n Name, request attest.Digest)
+}
 
 // AwaitsAllOf reports whether problems is not empty, and each problem objects only to the
 // version of a file in o.Awaited.

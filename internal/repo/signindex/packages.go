@@ -48,13 +48,13 @@ func (q *Request) findNewPackages(ctx context.Context) ([]publisher.File, error)
 		err := publisher.Refusedf("%v is refused: it has %d packages that the last signed index lacks, and the signer cannot read so many at once", q.IndexName, len(packages))
 		return nil, failure.Advise(err, "pass the packages to reprosign publish for a new directory, which adds them in several rounds")
 	}
-	if !q.Origin.isRemote() {
+	if q.Origin == nil {
 		return packages, nil
 	}
 	// Download the new packages that are only on the repository's host. A package can be
 	// there and yet be new: an earlier run had an index without the package signed, but
 	// never uploaded that index, and this run continues the older index on the host.
-	return packages, q.Origin.Fetch(ctx, paths)
+	return packages, q.Origin.Site.Fetch(ctx, paths)
 }
 
 // Cache keeps the last download of a signed rpm index, which a publication needs several

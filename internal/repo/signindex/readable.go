@@ -19,11 +19,11 @@ import (
 
 // checkReadable refuses the index if it has a new entry that clients (apt or pacman) cannot
 // use. If no such entry is new, it only warns, because a refusal would also block every
-// fix. No entry counts as new if [publish.One] wrote the index, because Publish has
+// fix. No entry counts as new if package publish wrote the index, because it has
 // checked the files that it added. checkReadable does not check rpm indexes.
 func (q *Request) checkReadable(ctx context.Context) error {
 	// Only rpm has SignerReadsPackages.
-	if q.index.Format.SignerReadsPackages {
+	if q.isReadable || q.index.Format.SignerReadsPackages {
 		return nil // The signer refuses an entry that clients cannot read.
 	}
 	findings, err := q.index.findFaults()
@@ -48,10 +48,10 @@ func (q *Request) checkReadable(ctx context.Context) error {
 }
 
 // selectNew returns those of findings that the last signed index did not have. It returns
-// none if this index is already signed, or if [publish.One] wrote it.
+// none if this index is already signed, or if package publish wrote it.
 func (q *Request) selectNew(ctx context.Context, findings []lint.Finding) ([]lint.Finding, error) {
 	if q.Origin != nil {
-		return nil, nil // Publish has checked each file that it added.
+		return nil, nil // Package publish has checked each file that it added.
 	}
 	status, err := q.status(ctx)
 	if err != nil || status != nil && status.State == bus.IndexSigned {

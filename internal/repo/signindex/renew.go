@@ -83,28 +83,25 @@ func (q *Request) warnOfMissingSigners(r *evidence.IndexReport) {
 	}
 }
 
-// WarnIfLost warns if the installation was restored from a backup, and its log no longer
-// has the published index whose evidence is at path. The signer's verdict on the next index
-// then names the packages whose decisions were lost too.
-func WarnIfLost(ctx context.Context, c *publisher.Client, path string) {
-	if name, isLost := isLost(ctx, c, path); isLost {
-		c.Progress.Warnf("the log does not have the published %v; if the installation was restored from a backup, later decisions are lost: "+
-			"for each package that is reported as refused or uncovered, submit its source again", name)
-	}
-}
-
-// isLost reports whether the coordinators no longer know the index whose evidence is at
-// path, as after a restore from backup. If so, it also returns the name of the index. It
-// reports false if it cannot tell.
-func isLost(ctx context.Context, c *publisher.Client, path string) (Name, bool) {
+// warnIfLost warns if the coordinators no longer know the published index whose evidence is at
+// path, as after a restore from backup.
+func warnIfLost(ctx context.Context, c *publisher.Client, path string) {
 	bundle, request, err := ReadEvidence(path)
 	// A restore that loses decisions installs a new policy, so evidence with the current
 	// policy is not lost.
 	if err != nil || bundle.Policies[len(bundle.Policies)-1].Digest() == c.Policy.Digest {
-		return Name{}, false
+		return
 	}
-	_, err = c.Conn.IndexStatus(ctx, bundle.Request.Digest(), 0)
-	return NameOf(request), bus.KindOf(err) == bus.KindNotFound
+	if _, err := c.Conn.IndexStatus(ctx, bundle.Request.Digest(), 0); bus.KindOf(err) == bus.KindNotFound {
+		WarnOfLost(c.Progress, NameOf(request))
+	}
+}
+
+// WarnOfLost warns that a restore from backup has lost the published index n. The signer's
+// verdict on the next index then names the packages whose decisions were lost too.
+func WarnOfLost(progress publisher.Progress, n Name) {
+	progress.Warnf("the log does not have the published %v; if the installation was restored from a backup, later decisions are lost: "+
+		"for each package that is reported as refused or uncovered, submit its source again", n)
 }
 
 // earlierEvidence returns the evidence of an earlier signature on the index file, or nil if

@@ -31,16 +31,13 @@ type Request struct {
 	Digest     attest.Digest       // identifies the request in status queries
 	Submission bus.IndexSubmission // without Files, which withAllFiles adds
 
-	Base           Base                // the index that this one must follow; nil if it may follow any index
+	Continues      *bus.IndexBase      // the signed index that this one must follow; nil if it may follow any
 	EvidenceWriter *evidencedir.Writer // writes the evidence; nil if the index is only checked
 	Origin         *Origin             // nil if another program has written the index
 	Cache          *Cache              // has the last signed index, for rpm
-}
 
-// Base decides which signed index a request may follow.
-type Base interface {
-	// Accept returns the last signed index, or an error if the request must not follow it.
-	Accept(ctx context.Context) (*bus.IndexBase, error)
+	isReadable bool // checkReadable has passed
+	isResumed  bool // see [Request.ResumeAs]
 }
 
 // NewRequest returns the publisher's signed request for x. It sends nothing.
@@ -52,8 +49,15 @@ func NewRequest(c *publisher.Client, x *Index, as Name) (*Request, error) {
 	return &Request{Client: c, index: x, IndexName: as, Digest: envelope.Digest(), Submission: bus.IndexSubmission{Request: envelope}, Cache: new(Cache)}, nil
 }
 
+// ResumeAs makes [Request.Sign] continue the request with the given digest, with which an
+// interrupted run may have submitted the same file. That may be another publisher's request.
+func (q *Request) ResumeAs(request attest.Digest) {
+	q.Digest = request
+	q.isResumed = true
+}
+
 // forFile returns the request for another file of the same index and repository. It does
-// not inherit q.Base.
+// not inherit q.Continues.
 func (q *Request) forFile(x *Index) (*Request, error) {
 	next, err := NewRequest(q.Client, x, q.IndexName)
 	if err != nil {
@@ -93,29 +97,38 @@ func (q *Request) UploadAhead(ctx context.Context) {
 	}
 }
 
-// send passes the submission to call, which submits or checks an index, and uploads the
+// send submits the index or, if onlyCheck is true, requests the verdict on it. It uploads the
 // files that the coordinators report as missing. If a server refuses the request, the error
 // wraps [publisher.ErrRefused].
-func (q *Request) send(ctx context.Context, call func(context.Context, string, bus.IndexSubmission) (bus.IndexSubmitted, error)) (reply bus.IndexSubmitted, err error) {
+func (q *Request) send(ctx context.Context, onlyCheck bool) (reply bus.IndexSubmitted, _ error) {
 	submission, files, err := q.withAllFiles(ctx)
 	if err != nil {
 		return reply, err
 	}
-	err = q.SendWithFiles(ctx, files, func() ([]attest.Digest, error) {
-		reply, err = call(ctx, q.Name, submission)
-		if publisher.IsRefusal(err) {
-			return nil, publisher.Refusedf("%v is refused: %w", q.IndexName, err)
+	for uploads := 0; ; uploads++ {
+		if onlyCheck {
+			reply, err = q.Conn.CheckIndex(ctx, q.Name, submission)
+		} else {
+			submission.Continues = q.Continues
+			reply, err = q.Conn.SubmitIndex(ctx, q.Name, submission)
 		}
-		return reply.Missing, err
-	})
-	return reply, publisher.AdviseRetry(err)
+		if publisher.IsRefusal(err) {
+			return reply, publisher.Refusedf("%v is refused: %w", q.IndexName, err)
+		}
+		if err != nil || len(reply.Missing) == 0 {
+			return reply, publisher.AdviseRetry(err)
+		}
+		if err := q.UploadMissing(ctx, files, reply.Missing, uploads); err != nil {
+			return reply, publisher.AdviseRetry(err)
+		}
+	}
 }
 
 // Check returns the signer's verdict on the index, without requesting a signature. If the
 // verdict refuses packages, check returns both the verdict and an error that wraps
 // [publisher.ErrRefused].
 func (q *Request) Check(ctx context.Context) (*verdict.Verdict, error) {
-	reply, err := q.send(ctx, q.Conn.CheckIndex)
+	reply, err := q.send(ctx, true)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +167,7 @@ func (q *Request) status(ctx context.Context) (*bus.IndexStatus, error) {
 	return &status, nil
 }
 
-// Decide submits the request, and waits until it is signed or refused. If the coordinators
+// decide submits the request, and waits until it is signed or refused. If the coordinators
 // accept the request and the signer refuses it, decide returns its status together with the
 // error.
 //
@@ -166,8 +179,8 @@ func (q *Request) status(ctx context.Context) (*bus.IndexStatus, error) {
 //
 // If the deadline passes during these retries, the error wraps both [publisher.ErrPending] and
 // [publisher.ErrRefused].
-func (q *Request) Decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
-	// The caller may have set q.digest to another publisher's request. From
+func (q *Request) decide(ctx context.Context, awaitPackages bool) (*bus.IndexStatus, error) {
+	// The caller may have set q.Digest to another publisher's request. From
 	// here on, follow this publisher's own request.
 	q.Digest = q.Submission.Request.Digest()
 	began := time.Now()
@@ -179,7 +192,7 @@ func (q *Request) Decide(ctx context.Context, awaitPackages bool) (*bus.IndexSta
 		awaitsAdmins := q.awaitsAdmins(status) && time.Since(began) < statementDelay
 		mayChange := awaitPackages || awaitsAdmins
 		// Only a refusal of packages can change by waiting.
-		if !mayChange || !errors.Is(err, publisher.ErrRefused) || !RefusesPackages(status) {
+		if !mayChange || !errors.Is(err, publisher.ErrRefused) || !refusesPackages(status) {
 			return status, err
 		}
 		left := time.Until(q.Deadline)
@@ -197,9 +210,9 @@ func (q *Request) Decide(ctx context.Context, awaitPackages bool) (*bus.IndexSta
 	}
 }
 
-// RefusesPackages reports whether s has a verdict that refuses some packages of the index.
+// refusesPackages reports whether s has a verdict that refuses some packages of the index.
 // s may be nil.
-func RefusesPackages(s *bus.IndexStatus) bool {
+func refusesPackages(s *bus.IndexStatus) bool {
 	return s != nil && s.Verdict != nil && s.Verdict.Refused > 0
 }
 
@@ -222,22 +235,22 @@ func (q *Request) await(ctx context.Context) (*bus.IndexStatus, error) {
 		return status, nil
 	case status.State == bus.IndexWaiting:
 		return nil, publisher.Pendingf("%v: %s", q.IndexName, status.Reason)
-	case RefusesPackages(status):
+	case refusesPackages(status):
 		return status, q.refusedPackagesError(verdict.Parse(status.Verdict))
 	}
 	return status, publisher.Refusedf("%v is refused: %w", q.IndexName, refusalOf(status))
 }
 
-// Resume is like decide, for a request that may have been submitted before. It accepts an
+// resume is like decide, for a request that may have been submitted before. It accepts an
 // existing signature even if later indexes have been signed since. If it must submit the
 // request, it calls decide with awaitPackages false.
-func (q *Request) Resume(ctx context.Context) (*bus.IndexStatus, error) {
+func (q *Request) resume(ctx context.Context) (*bus.IndexStatus, error) {
 	status, err := q.status(ctx)
 	switch {
 	case err != nil:
 		return nil, err
 	case status == nil || status.State == bus.IndexRefused:
-		return q.Decide(ctx, false)
+		return q.decide(ctx, false)
 	case status.State == bus.IndexSigned:
 		return status, nil
 	}
@@ -249,44 +262,41 @@ func refusalOf(s *bus.IndexStatus) error {
 	return &bus.Error{Kind: bus.KindDenied, Message: reason.TrimRelayPrefix(s.Reason), Code: s.Code}
 }
 
-// submit sends the request to the coordinators, which store it. If q has a base, they
-// refuse to store it while another request for the index is ahead of it. submit then waits
-// for the other request to end, since the signer may still refuse that one, checks the
-// base, and tries again.
+// submit sends the request to the coordinators, which store it. With q.Continues, they refuse
+// to store it while another request for the index is ahead of it. submit then waits for that
+// request to end. It tries again if the signer has refused the other request, and otherwise
+// returns the error of [ErrOvertaken].
 func (q *Request) submit(ctx context.Context) error {
-	if q.Base == nil {
-		_, err := q.send(ctx, q.Conn.SubmitIndex)
-		return err
+	if q.Origin != nil {
+		q.Origin.Site.Announce(ctx, q.IndexName, q.Digest)
 	}
 	for hasWaited := false; ; hasWaited = true {
-		accepted, err := q.Base.Accept(ctx)
-		if err != nil {
-			return err
-		}
-		reply, err := q.send(ctx, func(ctx context.Context, name string, s bus.IndexSubmission) (bus.IndexSubmitted, error) {
-			s.Continues = accepted
-			return q.Conn.SubmitIndex(ctx, name, s)
-		})
+		reply, err := q.send(ctx, false)
 		if err != nil || reply.Ahead.IsZero() {
 			return err
 		}
-		// Check the deadline here too. poll does not check it if the request that is ahead
+		// Check the deadline here too. Poll does not check it if the request that is ahead
 		// has already ended.
 		if hasWaited && !time.Now().Before(q.Deadline) {
 			return publisher.Pendingf("other runs keep requesting %v first", q.IndexName)
 		}
-		err = q.Poll(ctx, func() (string, error) {
-			// The last argument lets the coordinator wait a second for a change.
-			ahead, err := q.Conn.IndexStatus(ctx, reply.Ahead, 1)
-			// An empty reason ends the polling. If the other request has ended, the error
-			// is nil, and the loop submits again.
-			if err != nil || ahead.State != bus.IndexWaiting {
-				return "", publisher.AdviseRetry(err)
-			}
-			return fmt.Sprintf("another run has requested %v first: %s", q.IndexName, ahead.Reason), nil
-		})
-		if err != nil {
+		if err := q.awaitOther(ctx, reply.Ahead); err != nil {
+			return err
+		}
+		if err := CheckIsLast(ctx, q.Client, q.IndexName, q.Continues.Request); err != nil {
 			return err
 		}
 	}
+}
+
+// awaitOther waits until another request for the same index is signed or refused.
+func (q *Request) awaitOther(ctx context.Context, request attest.Digest) error {
+	return q.Poll(ctx, func() (string, error) {
+		// The last argument lets the coordinator wait a second for a change.
+		other, err := q.Conn.IndexStatus(ctx, request, 1)
+		if err != nil || other.State != bus.IndexWaiting {
+			return "", publisher.AdviseRetry(err)
+		}
+		return fmt.Sprintf("another run has requested %v first: %s", q.IndexName, other.Reason), nil
+	})
 }

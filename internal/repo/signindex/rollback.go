@@ -1,7 +1,6 @@
 package signindex
 
 import (
-	"context"
 	"path"
 	"path/filepath"
 	"slices"
@@ -85,33 +84,13 @@ func (t Target) CanShareDirectoryWith(other Target) bool {
 	return t.Suite.Name == other.Suite.Name && indexformat.CanShareDirectory(t.Index.Format, other.Index.Format)
 }
 
-// IsPublishedIn reports whether [publish.One] has written the index into dir. It returns
+// IsPublishedIn reports whether package publish has written the index into dir. It returns
 // false if dir is "".
 func (t Target) IsPublishedIn(dir string) bool { return dir != "" && t.IsIn(dir) }
 
-// ReadLost calls each for every entry of the index t that is published in dir, if the
-// coordinators have lost that index in a restore from backup. Otherwise it does nothing.
-func ReadLost(ctx context.Context, c *publisher.Client, t Target, dir string, each func(repoindex.Entry) error) error {
-	format, err := indexformat.Lookup(t.Index.Format)
-	if err != nil {
-		return err
-	}
-	for _, found := range repodir.Find(dir, format.Name) {
-		if name, isLost := isLost(ctx, c, format.EvidencePath(found.Current)); !isLost || name != t.Name() {
-			continue
-		}
-		x, err := Read(found.Current)
-		if err != nil {
-			return err
-		}
-		return x.Packages(each)
-	}
-	return nil
-}
-
 // awaitsAdmins reports whether the signer may have refused a rollback only because it has not yet read what the admins signed.
 func (q *Request) awaitsAdmins(s *bus.IndexStatus) bool {
-	return q.Origin != nil && RefusesPackages(s) && q.Origin.AwaitsAllOf(verdict.Parse(s.Verdict).Problems)
+	return q.Origin != nil && refusesPackages(s) && q.Origin.AwaitsAllOf(verdict.Parse(s.Verdict).Problems)
 }
 
 // findAdded returns the local path, as the user passed it, of the added package with the
@@ -165,9 +144,9 @@ func (q *Request) findRefusedEntries(v *verdict.Verdict) (withdrawn, older []rep
 			return nil
 		}
 		kind := v.Problems[i].Kind
-		// A withdrawn file that this run adds on top of a published index (q.Base) has
+		// A withdrawn file that this run adds on top of a published index (q.Continues) has
 		// reached no client, and needs no rollback.
-		if kind == verdict.Withdrawn && (q.Base == nil || q.findAdded(e.File) == "") {
+		if kind == verdict.Withdrawn && (q.Continues == nil || q.findAdded(e.File) == "") {
 			withdrawn = append(withdrawn, e)
 		}
 		if kind == verdict.Older && !q.Origin.awaits(e.File) {
@@ -201,7 +180,7 @@ func (q *Request) nameOlderFile(e repoindex.Entry) string {
 	if q.Origin != nil {
 		root = q.Origin.Dir
 	}
-	if stored := filepath.Join(root, e.File); !q.Origin.isRemote() && osfile.Exists(stored) {
+	if stored := filepath.Join(root, e.File); osfile.Exists(stored) {
 		return stored
 	}
 	return e.Name
@@ -210,19 +189,21 @@ func (q *Request) nameOlderFile(e repoindex.Entry) string {
 // adviseRollback adds to refusal the command that rolls back packages, unless a caller
 // gives that advice.
 func (q *Request) adviseRollback(refusal error, packages []string) error {
-	if q.Origin != nil && q.Origin.IsRollback {
-		return refusal // A rollback is already running, and its caller advises the complete command.
-	}
-	if q.Origin.isRemote() {
+	if q.Origin != nil {
 		return refusal // The caller advises one command for all indexes.
 	}
-	return failure.Advise(refusal, "if the newest published version is bad, an admin runs `%s`, which withdraws that version and goes back", q.rollbackCommand(packages...))
+	return AdviseRollback(refusal, q.rollbackCommand(packages...))
+}
+
+// AdviseRollback adds to refusal the advice to run the given rollback command.
+func AdviseRollback(refusal error, command string) error {
+	return failure.Advise(refusal, "if the newest published version is bad, an admin runs `%s`, which withdraws that version and goes back", command)
 }
 
 func (q *Request) rollbackCommand(packages ...string) string {
 	command := append([]string{"rollback"}, packages...)
 	if q.Origin != nil {
-		command = slices.Concat(command, q.Origin.Name.Flags(), []string{"--dir", q.Origin.Dir})
+		command = slices.Concat(command, q.Origin.Name.Flags(), q.Origin.Place)
 	} else {
 		command = append(command, q.IndexName.Flags()...)
 	}
@@ -239,7 +220,7 @@ func (t Target) Stored(dir string, packages []string) ([]repodir.Package, error)
 	return repodir.Stored(dir, format.Name, t.PublishedAs(format), packages)
 }
 
-// ReadPackage describes a package file, with the entry that [publish.One] would give it in the index.
+// ReadPackage describes a package file, with the entry that package publish would give it in the index.
 func (t Target) ReadPackage(file string) (repodir.Package, error) {
 	format, err := indexformat.Lookup(t.Index.Format)
 	if err != nil {

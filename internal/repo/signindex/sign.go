@@ -26,13 +26,16 @@ type Result struct {
 	Request attest.Digest
 	Verdict *verdict.Verdict // nil if the signer refused the index before it judged the packages
 	Written []string         // paths of the written files, starting with the file that clients read first
-	Left    []string         // package files that [publish.One] took out of the index
-	// Changes lists what [publish.One] has changed for clients, starting with the
+	Left    []string         // package files that package publish took out of the index
+	// Changes lists what package publish has changed for clients, starting with the
 	// changes of an interrupted run that it has finished. It is nil if no index was
-	// published, and for a rollback in a directory.
+	// published.
 	Changes []history.Update
 	// ToRollBack are the refused packages that a rollback would fix, as arguments of reprosign rollback.
 	ToRollBack []string
+
+	// HasUsedDate is false if the signer would accept another index with the same date.
+	HasUsedDate bool
 
 	Older []repoindex.Entry // packages whose versions are refused as too low, and that a rollback could allow
 }
@@ -96,6 +99,7 @@ func (q *Request) checkLocally(ctx context.Context) error {
 	if err := q.checkReadable(ctx); err != nil {
 		return err
 	}
+	q.isReadable = true
 	if q.EvidenceWriter == nil || !q.EvidenceWriter.HasLoss() {
 		return nil
 	}
@@ -115,40 +119,42 @@ func (q *Request) checkLocally(ctx context.Context) error {
 // it writes the evidence of the index and of its packages below x.Root. If a server has
 // signed or refused the request, a result accompanies any error from that point on.
 //
-// For a pacman database, SignIndex then gets the files database (NAME.files) beside it
+// For a pacman database, Sign then gets the files database (NAME.files) beside it
 // signed too. A refusal of the files database is only a warning.
 //
 // If the file was signed before, but by certificates other than those the policy now names,
-// or with evidence that the newest policy does not accept, SignIndex renews it: it replaces
+// or with evidence that the newest policy does not accept, Sign renews it: it replaces
 // the file with one that lists the same packages, and gets that signed.
 //
-// After an interruption at any point, it is safe to call SignIndex again for the same
+// After an interruption at any point, it is safe to call Sign again for the same
 // files.
-func Sign(ctx context.Context, c *publisher.Client, x *Index, t Target) (*Result, error) {
-	return WithEvidenceWriter(ctx, c, x.Root, t.Suite.Name, func(ctx context.Context, writer *evidencedir.Writer) (*Result, error) {
-		q, result, err := requestFor(ctx, c, writer, x, t)
-		if err != nil {
-			return result, err
-		}
-		return q.signOrReuse(ctx)
-	})
+func Sign(ctx context.Context, c *publisher.Client, x *Index, t Target) (_ *Result, err error) {
+	writer, err := OpenEvidence(ctx, c, x.Root, t.Suite.Name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { CloseEvidence(ctx, writer, t.Suite.Name, err) }()
+	q, result, err := requestFor(ctx, c, writer, x, t)
+	if err != nil {
+		return result, err
+	}
+	return q.Sign(ctx)
 }
 
 // CheckAndSign is like [Sign], but refuses an index that was signed before
 // and would not be signed today, for example because a package was withdrawn. It also calls
 // [UpdatePackageSignatures] for the packages beside the index.
-func CheckAndSign(ctx context.Context, c *publisher.Client, x *Index, t Target) (*Result, error) {
+func CheckAndSign(ctx context.Context, c *publisher.Client, x *Index, t Target) (_ *Result, err error) {
 	// Only warn. Another program wrote the index, the lists and the packages, so their
 	// modes are left alone.
 	if webfile.IsPrivate(x.Path) {
 		c.Progress.Warnf("other users cannot read %s; if a web server must, run chmod a+rX on the index and the packages, and write them with umask 022", x.Path)
 	}
-	return WithEvidenceWriter(ctx, c, x.Root, t.Suite.Name, func(ctx context.Context, writer *evidencedir.Writer) (*Result, error) {
-		return checkAndSign(ctx, c, writer, x, t)
-	})
-}
-
-func checkAndSign(ctx context.Context, c *publisher.Client, writer *evidencedir.Writer, x *Index, t Target) (*Result, error) {
+	writer, err := OpenEvidence(ctx, c, x.Root, t.Suite.Name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { CloseEvidence(ctx, writer, t.Suite.Name, err) }()
 	q, result, err := requestFor(ctx, c, writer, x, t)
 	if err != nil {
 		return result, err
@@ -157,14 +163,14 @@ func checkAndSign(ctx context.Context, c *publisher.Client, writer *evidencedir.
 	if err != nil {
 		return nil, err
 	}
-	// signOrReuse may reuse the existing signature, so first ask whether the signer would
+	// q.Sign may reuse the existing signature, so first ask whether the signer would
 	// still accept the index.
 	if status != nil && status.State == bus.IndexSigned {
 		if v, err := q.Check(ctx); err != nil {
 			return q.result(ctx, v), err
 		}
 	}
-	if result, err = q.signOrReuse(ctx); err != nil {
+	if result, err = q.Sign(ctx); err != nil {
 		return result, err
 	}
 	return result, UpdatePackageSignatures(ctx, c, x, func(file string) string { return filepath.Join(filepath.Dir(x.Path), file) })
@@ -181,7 +187,7 @@ func requestFor(ctx context.Context, c *publisher.Client, writer *evidencedir.Wr
 	q.EvidenceWriter = writer
 	// The evidence of the published index shows whether a restore from backup has lost that
 	// index.
-	WarnIfLost(ctx, c, x.Format.EvidencePath(x.Path))
+	warnIfLost(ctx, c, x.Format.EvidencePath(x.Path))
 	next, err := q.renewIfNeeded(ctx)
 	if err == nil && next != q {
 		err = q.checkRenewable(ctx, next)
@@ -192,26 +198,10 @@ func requestFor(ctx context.Context, c *publisher.Client, writer *evidencedir.Wr
 	return next, nil, err
 }
 
-// signOrReuse requests the signature for the index, or reuses the signature that it already
-// has, and writes the signature files.
-func (q *Request) signOrReuse(ctx context.Context) (*Result, error) {
-	return q.SignAndWrite(ctx, func(files *FilesDatabase) (*bus.IndexStatus, error) {
-		status, err := q.Decide(ctx, q.AwaitPackages)
-		// A refusal without a status means that the coordinators did not accept the
-		// request. For a pacman database, the cause may be its own files database, which is
-		// signed after it.
-		if status == nil && errors.Is(err, publisher.ErrRefused) && files != nil && files.index != nil {
-			return q.checkOnlyFilesFollowed(ctx, files.index, err)
-		}
-		return status, err
-	})
-}
-
-// SignAndWrite checks the index locally, calls decide to get it signed, and writes the
+// Sign checks the index locally, gets it signed unless it is signed already, and writes the
 // signatures and the evidence. It then does the same for the files database, if there is
-// one. decide receives that files database, or nil, and may return a status together with
-// an error.
-func (q *Request) SignAndWrite(ctx context.Context, decide func(*FilesDatabase) (*bus.IndexStatus, error)) (*Result, error) {
+// one.
+func (q *Request) Sign(ctx context.Context) (*Result, error) {
 	if err := q.index.checkName(); err != nil {
 		return nil, err
 	}
@@ -225,12 +215,24 @@ func (q *Request) SignAndWrite(ctx context.Context, decide func(*FilesDatabase) 
 	// Repair the file modes of the packages' evidence while waiting for the signer.
 	var repairing sync.WaitGroup
 	repairing.Go(q.repairEvidenceAhead)
-	status, err := decide(files)
+	var status *bus.IndexStatus
+	if q.isResumed {
+		status, err = q.resume(ctx)
+	} else {
+		status, err = q.decide(ctx, q.AwaitPackages)
+	}
 	repairing.Wait()
+	// A refusal without a status means that the coordinators did not accept the request. For a
+	// pacman database, the cause may be its own files database, which is signed after it.
+	if status == nil && errors.Is(err, publisher.ErrRefused) && files != nil && files.index != nil {
+		status, err = q.checkOnlyFilesFollowed(ctx, files.index, err)
+	}
 	if status == nil {
 		return q.resultOfRefusal(ctx, err), err
 	}
 	result := q.result(ctx, verdict.Parse(status.Verdict))
+	// A decision uses up its date even if it is never signed.
+	result.HasUsedDate = status.LogIndex != nil || !refusesPackages(status)
 	if err != nil {
 		return result, err
 	}
@@ -263,7 +265,7 @@ func (q *Request) checkOnlyFilesFollowed(ctx context.Context, files *Index, refu
 		}
 	}
 	// This is refused unless the files database is the last signed file.
-	if _, err := filesRequest.Decide(ctx, false); err != nil {
+	if _, err := filesRequest.decide(ctx, false); err != nil {
 		return nil, err
 	}
 	return status, nil
@@ -282,7 +284,7 @@ func (q *Request) filesRequest(ctx context.Context, files *Index) (*Request, err
 // signFilesDatabase gets the files database signed, and returns the paths that it has
 // written. Call it after q's database is signed. If the files database is unreadable or
 // refused, it warns and removes the old signatures.
-func (q *Request) signFilesDatabase(ctx context.Context, files *FilesDatabase) ([]string, error) {
+func (q *Request) signFilesDatabase(ctx context.Context, files *filesDatabase) ([]string, error) {
 	refusal := files.unreadable
 	if files.index != nil {
 		next, err := q.filesRequest(ctx, files.index)
@@ -290,7 +292,7 @@ func (q *Request) signFilesDatabase(ctx context.Context, files *FilesDatabase) (
 			return nil, err
 		}
 		// An earlier signature is sufficient, because the packages are the same.
-		_, refusal = next.Resume(ctx)
+		_, refusal = next.resume(ctx)
 		if refusal == nil {
 			return next.writeSignatures(ctx, FilesKind)
 		}

@@ -187,7 +187,7 @@ func (x *Index) SignatureFiles(bundle *evidence.IndexBundle, paths []string) ([]
 // removeSignatures removes the signatures and the evidence of an earlier files database. If
 // the signatures stayed, pacman would call the new database corrupted, even where it
 // requires no signature.
-func (f *FilesDatabase) removeSignatures() error {
+func (f *filesDatabase) removeSignatures() error {
 	dir, name, _ := SplitName(f.path, FilesKind)
 	for _, path := range []string{dir + name + FilesKind + ".sig", f.path + ".sig", f.path + indexformat.EvidenceEnding} {
 		if err := osfile.IgnoreMissing(os.Remove(path)); err != nil {

@@ -50,8 +50,7 @@ func (q *Request) explainUndecided(ctx context.Context, problems verdict.Problem
 // another file name, and deletes them from undecided. It examines at most maxExplained
 // decisions.
 func (q *Request) explainOtherNames(ctx context.Context, target Target, undecided undecidedFiles) {
-	suites := append([]string{target.Suite.Name}, target.Index.Also...)
-	decisions, err := q.Conn.FileDecisions(ctx, suites, undecided.digests())
+	decisions, err := q.Conn.FileDecisions(ctx, target.CountedSuites(), undecided.digests())
 	if err != nil {
 		return
 	}

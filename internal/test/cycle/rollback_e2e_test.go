@@ -13,9 +13,9 @@ import (
 func TestE2EARollbackThatTheFixOvertakesAsksOnceAndKeepsTheFix(t *testing.T) {
 	t.Parallel()
 	v := startTwoIndexes(t, "1.0", "1.1", "1.2")
-	v.publish(t, publish.Publication{Remote: v.www, Add: slices.Concat(v.files["1.0"], v.files["1.1"])})
+	v.publish(t, publish.Change{Remote: v.www, Add: slices.Concat(v.files["1.0"], v.files["1.1"])})
 
-	publishFix := func() { v.publish(t, publish.Publication{Remote: v.www, Add: v.files["1.2"]}) }
+	publishFix := func() { v.publish(t, publish.Change{Remote: v.www, Add: v.files["1.2"]}) }
 	if n := v.rollBack(t, rollback.Options{Packages: []string{"hello"}, Remote: v.www}, publishFix); n != 1 {
 		t.Errorf("%d questions, want 1", n)
 	}

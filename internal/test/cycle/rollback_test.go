@@ -76,9 +76,9 @@ func (v *twoIndexes) newPublisher() *publisher.Client {
 
 func ignoreResult(*signindex.Result) error { return nil }
 
-func (v *twoIndexes) publish(t *testing.T, p publish.Publication) {
+func (v *twoIndexes) publish(t *testing.T, p publish.Change) {
 	t.Helper()
-	testkit.Check(t, publish.All(t.Context(), v.newPublisher(), p, ignoreResult))
+	testkit.Check(t, publish.Run(t.Context(), v.newPublisher(), p, ignoreResult))
 }
 
 // rollBack calls RollBack, agrees to each question after it has called whenAsked, and returns the number of questions.
@@ -124,7 +124,7 @@ func (v *twoIndexes) wantWithdrawn(t *testing.T, want ...string) {
 func TestARollbackAsksOnceAndTakesAptAndDnfToTheSameRelease(t *testing.T) {
 	t.Parallel()
 	v := startTwoIndexes(t, "1.0", "1.1", "1.2")
-	v.publish(t, publish.Publication{Dir: v.www, Keep: "all", Add: slices.Concat(v.files["1.0"], v.files["1.1"], v.files["1.2"])})
+	v.publish(t, publish.Change{Dir: v.www, Keep: "all", Add: slices.Concat(v.files["1.0"], v.files["1.1"], v.files["1.2"])})
 
 	toDeb := rollback.Options{Packages: v.files["1.0"][:1], Dir: v.www}
 	if n := v.rollBack(t, toDeb, func() { v.wantWithdrawn(t) }); n != 1 {

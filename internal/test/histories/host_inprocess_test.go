@@ -56,14 +56,14 @@ func (v *vendor) execute(ctx context.Context, busURL string, args []string, out 
 	}
 	switch args[0] {
 	case "publish":
-		return publish.All(ctx, c, parsePublication(args[1:]), out.printResult)
+		return publish.Run(ctx, c, parsePublication(args[1:]), out.printResult)
 	case "rollback":
 		return rollback.Run(ctx, admins, c, parseRollback(args[1:]), out.printResult)
 	}
 	return fmt.Errorf("the test does not know the command %s", args[0])
 }
 
-func parsePublication(args []string) (p publish.Publication) {
+func parsePublication(args []string) (p publish.Change) {
 	flags := indexFlags(&p.Name)
 	flags.StringVar(&p.Remote, "remote", "", "")
 	flags.StringVar(&p.Keep, "keep", "", "")

@@ -93,7 +93,11 @@ func (d memoryDriver) publish(x *memoryIndex, s step) outcome {
 	}
 	before := d.entriesOf(without(x.served, s.remove))
 	var staying []file
-	for _, e := range testkit.Must(repodir.NotReplacedBy(d.format.name, before, fields, d.store(s.files...))) {
+	var added []repodir.Package
+	for _, path := range d.store(s.files...) {
+		added = append(added, testkit.Must(repodir.ReadPackage(d.format.name, "any", path)))
+	}
+	for _, e := range testkit.Must(repodir.NotReplacedBy(d.format.name, before, fields, added)) {
 		staying = append(staying, d.byDigest[e.SHA256])
 	}
 	return d.serve(x, union(staying, s.files), keep)

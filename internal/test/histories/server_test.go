@@ -159,7 +159,7 @@ func (s *server) startCoordinator() {
 	seq := testkit.Must(sequencer.Open(sequencer.Config{Store: writer, Key: s.Log.Key, Trust: trust, Log: log}))
 	c := testkit.Must(coordinator.New(coordinator.Config{Store: writer, Reader: reader, Bus: conn, Prover: seq, Trust: trust, Key: s.Coordinator, Log: log}))
 	testkit.Check(s.t, c.Prepare(ctx))
-	testkit.Check(s.t, c.LogLost(ctx, testkit.Must(lostnames.ReadLost(s.Dir))))
+	testkit.Check(s.t, c.RecordRestoredHosts(ctx, s.Dir), c.LogLost(ctx, testkit.Must(lostnames.ReadLost(s.Dir))))
 	s.inBackground(seq.Run)
 	s.inBackground(c.Run)
 	s.inBackground(func(ctx context.Context) error { return conn.ServeAPI(ctx, c.API()) })

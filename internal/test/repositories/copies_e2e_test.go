@@ -52,7 +52,7 @@ func (p *publisherFixture) wantStale(t *testing.T, add ...string) {
 func (p *publisherFixture) wantStaleWith(t *testing.T, advice string, add ...string) {
 	t.Helper()
 	made := p.IndexDevice.Made.Load()
-	_, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Add: add})
+	_, err := publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Add: add})
 	if !errors.Is(err, publisher.ErrRefused) {
 		t.Fatalf("a stale copy: %v, want a refusal", err)
 	}
@@ -80,8 +80,8 @@ func TestE2EPublishContinuesACopyWithoutLinks(t *testing.T) {
 
 	// The copy has an interrupted run, whose index is signed before the next run begins.
 	p.IndexDevice.Fail(key.ErrUnavailable)
-	interrupted := publish.Publication{Dir: p.dir, Add: []string{buildDeb(t, "q", "1")}}
-	if _, err := publish.One(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, interrupted); err == nil {
+	interrupted := publish.Change{Dir: p.dir, Add: []string{buildDeb(t, "q", "1")}}
+	if _, err := publishOne(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, interrupted); err == nil {
 		t.Fatal("signed without the device")
 	}
 	p.IndexDevice.Recover()
@@ -110,7 +110,7 @@ func TestE2EPublishRefusesACopyThatLacksTheLastSignedIndex(t *testing.T) {
 	p.wantStale(t) // an upload would take clients back
 	wantListed(t, p.releaseFile(), "hello 1")
 
-	result := testkit.Must(publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Supersede: true}))
+	result := testkit.Must(publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Supersede: true}))
 	if want := []string{"pool/stable/first_1_amd64.deb"}; !slices.Equal(result.Left, want) {
 		t.Errorf("%q left the index with --supersede, want %q", result.Left, want)
 	}
@@ -135,7 +135,7 @@ func TestE2EACopySupersedesAnIndexWhoseDateIsSecondsAhead(t *testing.T) {
 	}
 
 	p.dir = stale
-	_, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Supersede: true})
+	_, err := publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Supersede: true})
 	testkit.Check(t, err)
 	wantListed(t, p.releaseFile(), "p0 1")
 }
@@ -149,8 +149,8 @@ func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {
 
 	// The request of the first job waits for the device while the second job begins.
 	a.IndexDevice.Fail(key.ErrUnavailable)
-	waiting := publish.Publication{Dir: first.dir, Add: []string{buildDeb(t, "first", "1")}}
-	if _, err := publish.One(first.interruptAt(t, key.Fault(key.ErrUnavailable)), first.client, waiting); err == nil {
+	waiting := publish.Change{Dir: first.dir, Add: []string{buildDeb(t, "first", "1")}}
+	if _, err := publishOne(first.interruptAt(t, key.Fault(key.ErrUnavailable)), first.client, waiting); err == nil {
 		t.Fatal("signed without the device")
 	}
 	second.onWait = func(reason string) {
@@ -158,7 +158,7 @@ func TestE2EOnlyOneOfTwoSimultaneousJobsIsSigned(t *testing.T) {
 			a.IndexDevice.Recover()
 		}
 	}
-	_, err := publish.One(t.Context(), second.client, publish.Publication{Dir: second.dir, Add: []string{buildDeb(t, "second", "1")}})
+	_, err := publishOne(t.Context(), second.client, publish.Change{Dir: second.dir, Add: []string{buildDeb(t, "second", "1")}})
 	harness.Expect(t, fmt.Sprint(err), "does not have the last signed index")
 	wantListed(t, second.releaseFile(), "hello 1")
 	first.publish(t, nil)
@@ -185,7 +185,7 @@ func TestE2EPublishFailsIfTheCoordinatorDoesNotCheckTheCopy(t *testing.T) {
 	t.Parallel()
 	refusing := func(s coordinator.Store) coordinator.Store { return invalidContinuation{s} }
 	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{Store: refusing}))
-	_, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", "1")}})
+	_, err := publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Add: []string{buildDeb(t, "hello", "1")}})
 	if bus.KindOf(err) != bus.KindInvalid || osfile.Exists(p.releaseFile()) {
 		t.Errorf("got %v, want the refusal and no index", err)
 	}
@@ -230,7 +230,7 @@ func TestE2EPublishKeepsTheFieldsOfTheReleaseFile(t *testing.T) {
 	t.Parallel()
 	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
 	set := func(fields ...string) error {
-		_, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Fields: fields, AcceptsLosses: true})
+		_, err := publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Fields: fields, AcceptsLosses: true})
 		return err
 	}
 	wantStart := func(want string) {

@@ -70,11 +70,20 @@ func newPublisherFixture(t *testing.T, a *harness.Repository) *publisherFixture 
 // the error matches want. A nil want requires success.
 func (p *publisherFixture) publish(t *testing.T, want error, add ...string) *signindex.Result {
 	t.Helper()
-	result, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Add: add})
+	result, err := publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Add: add})
 	if !errors.Is(err, want) {
 		t.Fatalf("publishing %q: %v, want %v", add, err, want)
 	}
 	return result
+}
+
+// publishOne is like [publish.Run], but returns the last result, or nil if there is none.
+func publishOne(ctx context.Context, c *publisher.Client, change publish.Change) (last *signindex.Result, _ error) {
+	err := publish.Run(ctx, c, change, func(result *signindex.Result) error {
+		last = result
+		return nil
+	})
+	return last, err
 }
 
 // interruptAt returns a context that is canceled when the client reports that it is
@@ -193,14 +202,14 @@ func TestE2EARefusedPublishChangesNothingAndBlocksNothing(t *testing.T) {
 	}
 
 	p.StopSigner()
-	if _, err := publish.One(p.interruptAt(t, "signer"), p.client, publish.Publication{Dir: p.dir, Add: []string{lower}}); err == nil || errors.Is(err, publisher.ErrRefused) {
+	if _, err := publishOne(p.interruptAt(t, "signer"), p.client, publish.Change{Dir: p.dir, Add: []string{lower}}); err == nil || errors.Is(err, publisher.ErrRefused) {
 		t.Fatalf("without a signer: %v", err)
 	}
 	p.StartSigner(t)
 	for range 2 {
 		p.publish(t, nil, world)
 		wantListed(t, release, "hello 1.10", "world 1")
-		if _, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Remove: []string{world}}); err != nil {
+		if _, err := publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Remove: []string{world}}); err != nil {
 			t.Fatal(err)
 		}
 		wantListed(t, release, "hello 1.10")
@@ -246,7 +255,7 @@ func TestE2EPublishKnowsTheSignersRefusalOfADate(t *testing.T) {
 	if _, err := signindex.Sign(t.Context(), p.client, x, signindex.Target{Suite: suite, Index: &suite.Indexes[0]}); err != nil {
 		t.Fatal(err)
 	}
-	_, err = publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir})
+	_, err = publishOne(t.Context(), p.client, publish.Change{Dir: p.dir})
 	if !errors.Is(err, publisher.ErrRefused) || strings.Contains(err.Error(), "asking") || strings.Count(fmt.Sprint(p.warnings), "retrying") != 1 {
 		t.Errorf("%v, after the notices %q", err, p.warnings)
 	}
@@ -289,7 +298,7 @@ func TestE2EPublishFollowsThePolicy(t *testing.T) {
 
 	// This decision is never signed, because the next policy names another certificate.
 	a.IndexDevice.Fail(key.ErrUnavailable)
-	if _, err := publish.One(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, publish.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", "2")}}); err == nil {
+	if _, err := publishOne(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, publish.Change{Dir: p.dir, Add: []string{buildDeb(t, "hello", "2")}}); err == nil {
 		t.Fatal("signed without the device")
 	}
 	swap := func(s *policy.Suite) {
@@ -317,7 +326,7 @@ func TestE2EPublishKeepsTwoIndexesWithOneNameApart(t *testing.T) {
 	second.Name = "second"
 	two.Suites[0].Indexes = []policy.Index{two.Suites[0].Indexes[0], second}
 	p.client.Policy = &two
-	if _, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Name: signindex.Name{Index: "second"}}); failure.StatusOf(err) != failure.Usage {
+	if _, err := publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Name: signindex.Name{Index: "second"}}); failure.StatusOf(err) != failure.Usage {
 		t.Errorf("another index in the same place: %v", err)
 	}
 }

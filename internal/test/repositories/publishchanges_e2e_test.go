@@ -20,12 +20,12 @@ func TestE2EPublishTellsTheChangesOfTheInterruptedRunThatItFinishes(t *testing.T
 		{"3", "missing.deb", "[hello: 2 -> 3 (amd64)]"},
 	} {
 		p.IndexDevice.Fail(key.ErrUnavailable)
-		interrupted := publish.Publication{Dir: p.dir, Add: []string{buildDeb(t, "hello", c.interrupted)}}
-		if _, err := publish.One(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, interrupted); err == nil {
+		interrupted := publish.Change{Dir: p.dir, Add: []string{buildDeb(t, "hello", c.interrupted)}}
+		if _, err := publishOne(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, interrupted); err == nil {
 			t.Fatal("an index was published without the device")
 		}
 		p.IndexDevice.Recover()
-		result, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Add: []string{c.next}})
+		result, err := publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Add: []string{c.next}})
 		if result == nil {
 			t.Fatalf("no result for %s: %v", c.next, err)
 		}

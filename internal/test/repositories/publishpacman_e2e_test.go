@@ -70,7 +70,7 @@ func TestE2EPacmanFindsTheFilesOfPublishedPackages(t *testing.T) {
 	p.publish(t, nil, sesame)
 	for range 2 {
 		p.publish(t, nil, doc)
-		if _, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Remove: []string{doc}}); err != nil {
+		if _, err := publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Remove: []string{doc}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -89,7 +89,7 @@ func TestE2EANewDirectoryNeedsAVersionOfEachListedPackage(t *testing.T) {
 	s := newServedSuite(t, harness.Options{})
 	bad := buildDeb(t, "bad", "1")
 	all := []string{buildDeb(t, "hello", "1"), buildDeb(t, "world", "1"), bad}
-	testkit.Must(publish.One(t.Context(), s.client, publish.Publication{Dir: s.dir, Add: all, Fields: []string{"Origin=Example"}}))
+	testkit.Must(publishOne(t.Context(), s.client, publish.Change{Dir: s.dir, Add: all, Fields: []string{"Origin=Example"}}))
 	s.withdraw(attest.Withdrawal{File: attest.SHA256(testkit.Must(os.ReadFile(bad)))})
 
 	s.dir = t.TempDir()
@@ -99,7 +99,7 @@ func TestE2EANewDirectoryNeedsAVersionOfEachListedPackage(t *testing.T) {
 	wantListed(t, s.releaseFile(), "hello 2", "world 1")
 	harness.Expect(t, string(testkit.Must(os.ReadFile(s.releaseFile()))), "Origin: Example\n")
 
-	result := testkit.Must(publish.One(t.Context(), s.client, publish.Publication{Dir: t.TempDir(), Add: []string{newer}, Supersede: true}))
+	result := testkit.Must(publishOne(t.Context(), s.client, publish.Change{Dir: t.TempDir(), Add: []string{newer}, Supersede: true}))
 	if got := fmt.Sprint(result.Left); got != "[pool/stable/world_1_amd64.deb]" {
 		t.Errorf("%s left the index, want world", got)
 	}
@@ -136,13 +136,13 @@ func TestE2EAnInterruptedRestoreCanBeRepeated(t *testing.T) {
 	p.dir = filepath.Join(t.TempDir(), "lost")
 
 	p.IndexDevice.Fail(key.ErrUnavailable)
-	restore := publish.Publication{Dir: p.dir, Add: []string{mirror}, Restore: true, AcceptsLosses: true}
-	if _, err := publish.One(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, restore); err == nil {
+	restore := publish.Change{Dir: p.dir, Add: []string{mirror}, Restore: true, AcceptsLosses: true}
+	if _, err := publishOne(p.interruptAt(t, key.Fault(key.ErrUnavailable)), p.client, restore); err == nil {
 		t.Fatal("signed without the device")
 	}
 	p.IndexDevice.Recover()
 	restore.Add = nil // The first run has put the file back.
-	testkit.Must(publish.One(t.Context(), p.client, restore))
+	testkit.Must(publishOne(t.Context(), p.client, restore))
 	wantListed(t, p.releaseFile(), "hello 1")
 	wantApt(t, 0, p.dir, p.IndexCertificate)
 }
@@ -187,7 +187,7 @@ func (p *publisherFixture) restoreError(t *testing.T, dir string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	_, err := publish.One(ctx, p.client, publish.Publication{Dir: dir, Add: []string{p.dir}, Restore: true, AcceptsLosses: true})
+	_, err := publishOne(ctx, p.client, publish.Change{Dir: dir, Add: []string{p.dir}, Restore: true, AcceptsLosses: true})
 	return err
 }
 

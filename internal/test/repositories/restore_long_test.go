@@ -165,12 +165,12 @@ func TestLongARestoreGoesOnIfTheLastSignedIndexIsReplacedDuringItsDownload(t *te
 	}
 	store.pieces.Store(&replace)
 
-	for _, place := range []publish.Publication{{Dir: t.TempDir()}, {Remote: t.TempDir()}} {
+	for _, place := range []publish.Change{{Dir: t.TempDir()}, {Remote: t.TempDir()}} {
 		store.last.Store(&earlier)
 		place.Add = []string{p.dir}
 		place.Restore = true
 		place.AcceptsLosses = true
-		testkit.Check(t, publish.All(t.Context(), p.client, place, func(*signindex.Result) error { return nil }))
+		testkit.Check(t, publish.Run(t.Context(), p.client, place, func(*signindex.Result) error { return nil }))
 		p.dir = place.Dir + place.Remote
 		wantListed(t, p.releaseFile(), "hello 1", "world 1")
 	}

@@ -138,11 +138,11 @@ func TestE2EARestoreAsksAtATerminalAndAdoptsOnlyTheIndexThatItHasShown(t *testin
 	hello := buildDeb(t, "hello", "1")
 	p.publish(t, nil, hello)
 	signElsewhere := func(label string) {
-		testkit.Must(publish.One(t.Context(), p.client, publish.Publication{Dir: t.TempDir(), Add: []string{hello}, Fields: []string{"Description=" + label}}))
+		testkit.Must(publishOne(t.Context(), p.client, publish.Change{Dir: t.TempDir(), Add: []string{hello}, Fields: []string{"Description=" + label}}))
 	}
 	restore := func(answer func() bool) error {
 		confirm := func(context.Context, string) (bool, error) { return answer(), nil }
-		_, err := publish.One(t.Context(), p.client, publish.Publication{Dir: p.dir, Restore: true, Confirm: confirm})
+		_, err := publishOne(t.Context(), p.client, publish.Change{Dir: p.dir, Restore: true, Confirm: confirm})
 		return err
 	}
 	signElsewhere("first")

@@ -105,7 +105,7 @@ func (invalidLookups) ChangedFiles(context.Context, []string, int64) (bus.Change
 func TestLongPublishFailsIfItCannotLookUpTheEvidence(t *testing.T) {
 	t.Parallel()
 	s := newServedSuite(t, harness.Options{Store: func(s coordinator.Store) coordinator.Store { return invalidLookups{s} }})
-	_, err := publish.One(t.Context(), s.client, publish.Publication{Dir: s.dir, Add: []string{buildDeb(t, "hello", "1")}})
+	_, err := publishOne(t.Context(), s.client, publish.Change{Dir: s.dir, Add: []string{buildDeb(t, "hello", "1")}})
 	if bus.KindOf(err) != bus.KindInvalid {
 		t.Errorf("got %v, want the refusal", err)
 	}

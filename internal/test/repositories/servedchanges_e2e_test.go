@@ -210,7 +210,7 @@ func TestE2ETheRepositorysWithdrawalsAndLiftsReachTheSignerAgain(t *testing.T) {
 func TestE2EPublishKeepsToItsIndexWhenThePolicyGetsAnother(t *testing.T) {
 	t.Parallel()
 	s := newServedSuite(t, harness.Options{})
-	_, err := publish.One(t.Context(), s.client, publish.Publication{Dir: s.dir})
+	_, err := publishOne(t.Context(), s.client, publish.Change{Dir: s.dir})
 	testkit.Check(t, err)
 	s.nextPolicy(func(p *policy.Policy) {
 		other := p.Suites[0].Indexes[0]
@@ -219,12 +219,12 @@ func TestE2EPublishKeepsToItsIndexWhenThePolicyGetsAnother(t *testing.T) {
 		p.Suites[0].Certificates = append(p.Suites[0].Certificates, policy.Certificate{Fingerprint: strings.Repeat("A", 40), Index: other.Name, Use: policy.UseIndex})
 		p.Suites[0].Indexes = append(p.Suites[0].Indexes, other)
 	})
-	_, err = publish.One(t.Context(), s.client, publish.Publication{Dir: s.dir})
+	_, err = publishOne(t.Context(), s.client, publish.Change{Dir: s.dir})
 	testkit.Check(t, err)
 	if s.trust().Policy.Digest() != s.Version.Digest {
 		t.Error("clients do not get the new policy")
 	}
-	if _, err := publish.One(t.Context(), s.client, publish.Publication{Dir: t.TempDir()}); err == nil {
+	if _, err := publishOne(t.Context(), s.client, publish.Change{Dir: t.TempDir()}); err == nil {
 		t.Error("the index of a new repository is guessed")
 	}
 }

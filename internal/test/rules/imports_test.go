@@ -49,7 +49,7 @@ var layers = []layer{
 	{dirs: []string{"internal/source"}},
 	// These say what records mean, for all parties.
 	{dirs: []string{
-		"internal/admin/policydiff", "internal/repo/verdict",
+		"internal/admin/policydiff", "internal/repo/served", "internal/repo/verdict",
 		"internal/release/backlog", "internal/release/blocked", "internal/release/pkgstatus", "internal/release/reason", "internal/release/search",
 	}},
 	// Outsiders run these, with nothing but the log's public files.

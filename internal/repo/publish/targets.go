@@ -2,7 +2,6 @@ package publish
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,24 +13,14 @@ import (
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
-	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 )
 
-// planRuns returns a run ([publishRun]) for each index that p concerns. One directory can
-// have both an apt and an rpm index, and each run gets the files of its format.
-func planRuns(c *publisher.Client, p Publication) ([]*publishRun, error) {
-	targets, err := chooseTargets(c, p)
-	if err != nil {
-		return nil, err
-	}
-	return newRuns(c, p, targets)
-}
-
-// chooseTargets returns the indexes that a publication concerns.
-func chooseTargets(c *publisher.Client, p Publication) ([]signindex.Target, error) {
-	formats, err := p.formats()
+// targetsOfFiles returns the indexes for the files of p, or the indexes at place if p has none.
+func targetsOfFiles(c *publisher.Client, place Place, p Change) ([]signindex.Target, error) {
+	p, copies := p.withoutCopies()
+	formats, err := p.formats(append(copies, place.Dir))
 	if err != nil {
 		return nil, err
 	}
@@ -48,11 +37,11 @@ func chooseTargets(c *publisher.Client, p Publication) ([]signindex.Target, erro
 	}
 	var targets []signindex.Target
 	for _, format := range formats {
-		t, err := chooseTarget(c, p, format)
+		t, err := chooseTarget(c, place, p.Name, format)
 		// With several formats, --index would select only one of them, so advise --suite.
 		if err != nil && len(formats) > 1 {
 			candidates := signindex.TargetsOf(&c.Policy.Policy, "").Filter(p.Name.Matches).RequestableBy(c.Name)
-			if ambiguous := candidates.RequireSuite(p.place()); ambiguous != nil {
+			if ambiguous := candidates.RequireSuite(place.String()); ambiguous != nil {
 				return nil, ambiguous
 			}
 		}
@@ -64,59 +53,14 @@ func chooseTargets(c *publisher.Client, p Publication) ([]signindex.Target, erro
 	return targets, nil
 }
 
-// chooseTarget returns the one index of format that the publisher may request for p,
-// preferring an index that is already in p.Dir. An empty format matches any index.
-func chooseTarget(c *publisher.Client, p Publication, format policy.IndexFormat) (signindex.Target, error) {
-	all, err := signindex.AllowedIndexes(c, format, p.Name)
+// chooseTarget returns the one index of format that the publisher may request under n,
+// preferring an index that is already at place. An empty format matches any index.
+func chooseTarget(c *publisher.Client, place Place, n signindex.Name, format policy.IndexFormat) (signindex.Target, error) {
+	all, err := signindex.AllowedIndexes(c, format, n)
 	if err != nil {
 		return signindex.Target{}, err
 	}
-	return all.Prefer(func(t signindex.Target) bool { return t.IsIn(p.Dir) }).Single(p.place())
-}
-
-// newRuns returns a run for each of the indexes of one repository.
-func newRuns(c *publisher.Client, p Publication, targets []signindex.Target) ([]*publishRun, error) {
-	var runs []*publishRun
-	for _, t := range targets {
-		part := p
-		// Fields are for apt's Release file, so the other index does not get them.
-		if len(targets) > 1 && t.Index.Format != policy.IndexApt {
-			part.Fields = nil
-		}
-		run, err := newRun(c, part, t)
-		if err != nil {
-			return nil, err
-		}
-		runs = append(runs, run)
-	}
-	for _, run := range runs {
-		for _, other := range runs {
-			if other != run {
-				run.request.otherArguments = append(run.request.otherArguments, other.request.ownArguments()...)
-			}
-		}
-	}
-	return runs, nil
-}
-
-// newRun returns the run for index t, with those files of p that are for its format.
-func newRun(c *publisher.Client, p Publication, t signindex.Target) (*publishRun, error) {
-	format, err := indexformat.Lookup(t.Index.Format)
-	if err != nil {
-		return nil, err
-	}
-	p.fields, err = p.parseFields(format)
-	if err != nil {
-		return nil, err
-	}
-	p.addedPackages = map[string]bool{}
-	p.Add = packagesFor(format, p.Add)
-	p.Remove = packagesFor(format, p.Remove)
-	if !p.IsRollback {
-		p.Add = chooseVariants(c, p.Add)
-	}
-	p.signedRPMs = cmp.Or(p.signedRPMs, new(signindex.Cache))
-	return &publishRun{Client: c, request: p, target: t, format: format}, nil
+	return all.Prefer(func(t signindex.Target) bool { return t.IsIn(place.Dir) }).Single(place.String())
 }
 
 func packagesFor(format *indexformat.Format, files []string) []string {
@@ -125,9 +69,9 @@ func packagesFor(format *indexformat.Format, files []string) []string {
 
 // keepFormatsWithIndex returns the formats for which the policy has an index that matches
 // p.Name, and warns about the files of the other formats. This lets a job pass all packages
-// of a release. If no format has an index, it returns formats unchanged, so that the run
+// of a release. If no format has an index, it returns formats unchanged, so that the command
 // fails with advice for the admins.
-func keepFormatsWithIndex(c *publisher.Client, p Publication, formats []policy.IndexFormat) []policy.IndexFormat {
+func keepFormatsWithIndex(c *publisher.Client, p Change, formats []policy.IndexFormat) []policy.IndexFormat {
 	var kept, lacking []policy.IndexFormat
 	for _, name := range formats {
 		if len(signindex.TargetsOf(&c.Policy.Policy, name).Filter(p.Name.Matches)) > 0 {
@@ -159,10 +103,9 @@ func describeMissingIndex(format policy.IndexFormat, n signindex.Name) string {
 }
 
 // formats returns the index formats that p concerns. It infers them from the names of the
-// files to add and remove or, if there are none, from the indexes in p.Dir and in p.copies,
-// the directories from which a restore takes files. If it finds no format, it returns a
-// single empty format.
-func (p Publication) formats() ([]policy.IndexFormat, error) {
+// files to add and remove or, if there are none, from the indexes in dirs. If it finds no
+// format, it returns a single empty format.
+func (p Change) formats(dirs []string) ([]policy.IndexFormat, error) {
 	files := slices.Concat(p.Add, p.Remove)
 	for _, file := range files {
 		if err := checkIsPackage(file); err != nil {
@@ -175,7 +118,7 @@ func (p Publication) formats() ([]policy.IndexFormat, error) {
 		// its index. It must fit into one directory with the first format that was found.
 		isNamed := len(packagesFor(f, files)) > 0
 		hasIndex := func(dir string) bool { return repodir.Find(dir, f.Name) != nil }
-		isThere := len(files) == 0 && (hasIndex(p.Dir) || slices.ContainsFunc(p.copies, hasIndex))
+		isThere := len(files) == 0 && slices.ContainsFunc(dirs, hasIndex)
 		fits := len(formats) == 0 || indexformat.CanShareDirectory(formats[0], f.Name)
 		if isNamed && !fits {
 			return nil, failure.Usagef("packages for %s and for %s are given; publish them in two repositories", formats[0], f.Name)
@@ -203,68 +146,6 @@ func checkIsPackage(file string) error {
 		endings = append(endings, repodir.Endings(f)...)
 	}
 	return failure.New(failure.Usage, &NotPackageError{File: file, endings: endings})
-}
-
-// prepareFiles prepares the run's packages for adding. It embeds the signatures of rpm
-// packages and, for a remote repository, downloads the stored files that the run must
-// compare or restore. isOneOfSeveral is true if the publication has other runs. Packages
-// other than rpms are then checked now, before any index changes. A single run checks them
-// when it adds them.
-func (run *publishRun) prepareFiles(ctx context.Context, scratch *scratchDirectory, isOneOfSeveral bool) error {
-	var err error
-	// Only rpm sets SignerReadsPackages.
-	if run.format.SignerReadsPackages {
-		err = run.attachSignatures(ctx, scratch)
-	} else if isOneOfSeveral {
-		err = checkPackages(run.request.Add)
-	}
-	if err != nil {
-		return err
-	}
-	return run.fetchSamePaths(ctx)
-}
-
-func checkPackages(files []string) error {
-	for _, file := range files {
-		if err := repodir.CheckPackage(file); err != nil {
-			return fmt.Errorf("adding %s: %w", file, err)
-		}
-	}
-	return nil
-}
-
-// joinOtherIndexes adjusts a run that adds a second index to a repository. It applies if
-// the run's index was never signed, and the directory already has the index of another run
-// in runs. A job passes the same flags for both indexes, but the new index has nothing to
-// restore, so Restore is cleared. By default, the new index keeps as many versions as the
-// other index.
-func (run *publishRun) joinOtherIndexes(ctx context.Context, runs []*publishRun) error {
-	if len(runs) == 1 {
-		return nil
-	}
-	last, err := signindex.LastStatus(ctx, run.Client, run.target.Name())
-	if err != nil || last != nil {
-		return err
-	}
-	for _, other := range runs {
-		for _, found := range repodir.Find(run.request.Dir, other.format.Name) {
-			if signindex.OwnerOf(found, other.format) == other.target.Name() && other != run {
-				run.request.Restore = false
-				run.copyKeepFrom(found.Current)
-			}
-		}
-	}
-	return nil
-}
-
-// copyKeepFrom copies the number of versions to keep from the index file at indexPath,
-// unless the user has passed --keep.
-func (run *publishRun) copyKeepFrom(indexPath string) {
-	content, _ := os.ReadFile(indexPath) // The run for that index reports its faults.
-	fields, _ := repodir.ParseFields(content)
-	if keep, err := repodir.ParseKeep(fields.Get(indexrecord.KeepField)); err == nil && run.request.Keep == "" {
-		run.request.fields = append(run.request.fields, keep)
-	}
 }
 
 // NotPackageError reports that a file cannot be published, because its name lacks the

@@ -23,7 +23,7 @@ func TestPublishTellsFormatsApart(t *testing.T) {
 		{[]string{"a.rpm", "b.pkg.tar.zst"}, nil, "in two repositories"},
 		{[]string{"a.apk"}, nil, "a.apk is not a package that can be published"},
 	} {
-		got, err := Publication{Dir: t.TempDir(), Add: c.files}.formats()
+		got, err := Change{Add: c.files}.formats([]string{t.TempDir()})
 		if !slices.Equal(got, c.want) || (err != nil) != (c.err != "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%q: %q, %v", c.files, got, err)
 		}
