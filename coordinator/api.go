@@ -117,7 +117,7 @@ func (c api) ListReleases(ctx context.Context, r bus.ListRequest) ([]*bus.Releas
 		return list, toBusError(err)
 	}
 	found, err := c.reader.Releases(ctx, Filter{
-		Suite: r.Suite, Source: r.Source, State: r.State, Before: Position{Opened: r.Opened, Release: r.Release},
+		Suite: r.Suite, Source: r.Source, Version: r.Version, State: r.State, Before: Position{Opened: r.Opened, Release: r.Release},
 	}, bus.MaxList)
 	if err != nil {
 		return nil, toBusError(err)

@@ -161,6 +161,12 @@ func (c api) IndexRecord(ctx context.Context, q bus.RecordRequest) (bus.RecordPa
 	return page, toBusError(err)
 }
 
+// FileOrigins implements [bus.RecordAPI].
+func (c api) FileOrigins(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileOrigin, *bus.Error) {
+	origins, err := c.store.FileOrigins(ctx, suites, files)
+	return origins, toBusError(err)
+}
+
 // recordLastSigned adds the last signed version of an index to the record, unless it is
 // already recorded. Concurrent calls share the work.
 func (c *Coordinator) recordLastSigned(ctx context.Context, name bus.IndexName) error {

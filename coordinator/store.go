@@ -459,6 +459,9 @@ type Store interface {
 	// [bus.MaxDecisions] for each file. It leaves out a decision if the file was withdrawn
 	// from that release.
 	FileDecisions(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileDecision, error)
+	// FileOrigins returns for each of files the first release in suites that has it, and
+	// whether it is withdrawn.
+	FileOrigins(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileOrigin, error)
 	// ChangedFiles returns the files whose decisions or withdrawals have changed since the
 	// log had the size since. It sets All instead if there are too many, or if since is out
 	// of range.

@@ -350,8 +350,8 @@ func upsertSpans(ctx context.Context, tx pgx.Tx, record, entered int64, spans []
 	return err
 }
 
-// IndexRecord returns one page of the spans in an index's record that match q's names or
-// files. The page is empty if the index has no record.
+// IndexRecord returns one page of the spans in an index's record that match q.
+// The page is empty if the index has no record.
 func (w *Writer) IndexRecord(ctx context.Context, q bus.RecordRequest) (page bus.RecordPage, err error) {
 	oneSnapshot := pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
 	err = pgx.BeginTxFunc(ctx, w.pool, oneSnapshot, func(tx pgx.Tx) error {
@@ -366,9 +366,11 @@ func (w *Writer) IndexRecord(ctx context.Context, q bus.RecordRequest) (page bus
 		rows, err := tx.Query(ctx, `
 			SELECT sha256, relations, component, name, version, architecture, source, source_version, file_name, entered_leaf, left_leaf, keep
 			  FROM index_spans
-			 WHERE record = $1 AND (name = ANY($2::text[]) OR source = ANY($2::text[]) OR sha256 = ANY($3::bytea[]))
+			 WHERE record = $1 AND (name = ANY($2::text[]) OR source = ANY($2::text[]) OR sha256 = ANY($3::bytea[] || ARRAY(
+			       SELECT a.sha256::bytea FROM listing l JOIN artifacts a ON a.release = l.id
+			        WHERE l.source = ANY($2::text[]) AND l.suite = ANY($6::text[]))))
 			 ORDER BY entered_leaf, key OFFSET $4 LIMIT $5`,
-			pgx.QueryExecModeCacheDescribe, record, q.Names, column(q.Files), q.Skip, bus.MaxSpans)
+			pgx.QueryExecModeCacheDescribe, record, q.Names, column(q.Files), q.Skip, bus.MaxSpans, q.Suites)
 		page.Spans, err = collect(rows, err, scanSpan)
 		return err
 	})
@@ -380,6 +382,34 @@ func scanSpan(row pgx.CollectableRow) (indexrecord.Span, error) {
 	err := row.Scan(digest{&s.SHA256}, digest{&s.Relations}, &s.Component, &s.Name, &s.Version, &s.Architecture,
 		&s.Source, &s.SourceVersion, &s.FileName, &s.Entered, &s.Left, &s.Keep)
 	return s, err
+}
+
+// FileOrigins serves [bus.Conn.FileOrigins].
+func (w *Writer) FileOrigins(ctx context.Context, suites []string, files []attest.Digest) ([]bus.FileOrigin, error) {
+	scan := func(row pgx.CollectableRow) (o bus.FileOrigin, _ error) {
+		err := row.Scan(digest{&o.File}, &o.Source, &o.Version, &o.LogIndex, &o.IsWithdrawn, &o.IsWithdrawnByAdmin)
+		return o, err
+	}
+	// A rollback does not repeat a withdrawal that it finds here, so the standby must have it.
+	var origins []bus.FileOrigin
+	err := w.txConfirmed(ctx, "looking for the origins of files", func(tx pgx.Tx) (bool, error) {
+		rows, err := tx.Query(ctx, `
+			SELECT f.sha256, COALESCE(first.source, ''), COALESCE(first.version, ''), first.index,
+			       EXISTS (SELECT FROM covered_files c WHERE c.sha256 = f.sha256),
+			       EXISTS (SELECT FROM covered_files c JOIN withdrawals w ON w.digest = c.withdrawal WHERE c.sha256 = f.sha256 AND c.role = 'admin')
+			  FROM unnest($2::bytea[]) AS f (sha256)
+			  LEFT JOIN LATERAL (
+			       SELECT q.source, q.version, i.index
+			         FROM artifacts a
+			         JOIN releases r ON r.id = a.release AND r.logged_at IS NOT NULL
+			         JOIN requests q ON q.digest = r.request
+			         JOIN decisions d ON d.release = a.release
+			         LEFT JOIN log_entries i ON i.leaf = d.leaf
+			        WHERE a.sha256 = f.sha256 AND a.suite = ANY($1::text[]) ORDER BY d.leaf LIMIT 1) first ON true`, suites, column(files))
+		origins, err = collect(rows, err, scan)
+		return slices.ContainsFunc(origins, func(o bus.FileOrigin) bool { return o.IsWithdrawn }), err
+	})
+	return origins, err
 }
 
 // OfferedIndexes returns the indexes whose contents [Writer.NoteOffered] has recorded.

@@ -16,14 +16,15 @@ const (
 
 // ListedRequest queries what a publisher must serve next to the files that its repository
 // lists: the signer's decisions about them, and notices such as withdrawals (see [Notice]).
-// Set Suites and one of Files, ChangedSince and NoticesAfter. To query which files an index
+// Set Suites and one of Files, Origins, ChangedSince and NoticesAfter. To query which files an index
 // has listed in the past, set only Record.
 type ListedRequest struct {
 	Suites []string `json:"suites,omitempty"` // the suites whose decisions count, the preferred one first
 
-	// Files, ChangedSince and NoticesAfter are the arguments of [Conn.FileDecisions],
+	// These are the arguments of [Conn.FileDecisions], [Conn.FileOrigins],
 	// [Conn.ChangedFiles] and [Conn.Notices].
 	Files        []attest.Digest `json:"files,omitempty"`
+	Origins      []attest.Digest `json:"origins,omitempty"`
 	ChangedSince *int64          `json:"changedSince,omitzero"`
 	NoticesAfter *int64          `json:"noticesAfter,omitzero"`
 
@@ -34,6 +35,7 @@ type ListedRequest struct {
 // set.
 type ListedReply struct {
 	Decisions []FileDecision `json:"decisions,omitempty"`
+	Origins   []FileOrigin   `json:"origins,omitempty"`
 	Changes   Changes        `json:"changes,omitzero"`
 	Notices   []Notice       `json:"notices,omitempty"`
 	Record    RecordPage     `json:"record,omitzero"`
@@ -88,14 +90,18 @@ type ListedAPI interface {
 }
 
 func (q ListedRequest) dispatch(ctx context.Context, api ListedAPI) (r ListedReply, err *Error) {
-	fieldsSet := countTrue(len(q.Files) > 0, q.ChangedSince != nil, q.NoticesAfter != nil, q.Record != nil)
+	fieldsSet := countTrue(len(q.Files) > 0, len(q.Origins) > 0, q.ChangedSince != nil, q.NoticesAfter != nil, q.Record != nil)
 	switch {
 	case fieldsSet == 1 && q.Record != nil:
 		r.Record, err = q.Record.dispatch(ctx, api)
 	case fieldsSet != 1 || len(q.Suites) == 0:
-		err = Errorf(KindInvalid, "expected suites, and one of files, changedSince and noticesAfter; or only record")
+		err = Errorf(KindInvalid, "expected suites, and one of files, origins, changedSince and noticesAfter; or only record")
 	case len(q.Files) > MaxListed:
 		err = Errorf(KindInvalid, "%d files, at most %d allowed", len(q.Files), MaxListed)
+	case len(q.Origins) > MaxOrigins:
+		err = Errorf(KindInvalid, "%d files, at most %d allowed", len(q.Origins), MaxOrigins)
+	case len(q.Origins) > 0:
+		r.Origins, err = api.FileOrigins(ctx, q.Suites, q.Origins)
 	case q.ChangedSince != nil:
 		r.Changes, err = api.ChangedFiles(ctx, q.Suites, *q.ChangedSince)
 	case q.NoticesAfter != nil:

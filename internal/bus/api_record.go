@@ -20,6 +20,8 @@ const (
 	MaxRecordNames = 250
 	// MaxSpans bounds the spans in a page. A shorter page is the last page.
 	MaxSpans = 250
+	// MaxOrigins bounds the files in one request of [Conn.FileOrigins].
+	MaxOrigins = 500
 )
 
 // recordTries limits the attempts of [Conn.IndexRecord], which starts over if an index is
@@ -28,11 +30,13 @@ const recordTries = 5
 
 var errRecordChanged = Errorf(KindUnavailable, "the index was signed again while its record was read; try again")
 
-// IndexRecordQuery selects the spans whose package or source is in Names, or whose SHA-256 is in Files.
+// IndexRecordQuery selects the spans whose package or source is in Names, or whose SHA-256 is in
+// Files. It also selects the files that a release in Suites has built from a source in Names.
 type IndexRecordQuery struct {
-	Index IndexName       `json:"index"`
-	Names []string        `json:"names,omitempty"`
-	Files []attest.Digest `json:"files,omitempty"`
+	Index  IndexName       `json:"index"`
+	Names  []string        `json:"names,omitempty"`
+	Files  []attest.Digest `json:"files,omitempty"`
+	Suites []string        `json:"suites,omitempty"`
 }
 
 // RecordRequest requests one page of a query's result.
@@ -52,9 +56,38 @@ type RecordPage struct {
 	Spans []indexrecord.Span `json:"spans,omitempty"`
 }
 
-// RecordAPI is the part of a [ListedAPI] that serves [Conn.IndexRecord].
+// FileOrigin says where a file comes from, and whether it is withdrawn.
+type FileOrigin struct {
+	File attest.Digest `json:"file"`
+	// Source and Version name the first logged release that has the file, and LogIndex is the
+	// position of its decision. Source is empty if there is no such release.
+	Source   string `json:"source,omitzero"`
+	Version  string `json:"version,omitzero"`
+	LogIndex *int64 `json:"logIndex,omitzero"`
+	// IsWithdrawn counts all withdrawals in force. IsWithdrawnByAdmin counts only those of
+	// an admin that no restore has lost.
+	IsWithdrawn        bool `json:"isWithdrawn,omitzero"`
+	IsWithdrawnByAdmin bool `json:"isWithdrawnByAdmin,omitzero"`
+}
+
+// RecordAPI is the part of a [ListedAPI] that serves [Conn.IndexRecord] and [Conn.FileOrigins].
 type RecordAPI interface {
 	IndexRecord(ctx context.Context, q RecordRequest) (RecordPage, *Error)
+	FileOrigins(ctx context.Context, suites []string, files []attest.Digest) ([]FileOrigin, *Error)
+}
+
+// FileOrigins returns the origin of each of files, in no particular order. Only the releases
+// in suites count.
+func (c *Conn) FileOrigins(ctx context.Context, suites []string, files []attest.Digest) ([]FileOrigin, error) {
+	var origins []FileOrigin
+	for batch := range slices.Chunk(files, MaxOrigins) {
+		r, err := c.callListed(ctx, ListedRequest{Suites: suites, Origins: batch})
+		if err != nil {
+			return nil, err
+		}
+		origins = append(origins, r.Origins...)
+	}
+	return origins, nil
 }
 
 // RecordedText sanitizes text, a field of an index entry, into the form that the record
@@ -78,6 +111,8 @@ func (q RecordRequest) check() *Error {
 	switch {
 	case attest.CheckName(q.Index.Suite) != nil || attest.CheckName(q.Index.Index) != nil:
 		return Errorf(KindInvalid, "no index can have this suite and name")
+	case slices.ContainsFunc(q.Suites, func(suite string) bool { return attest.CheckName(suite) != nil }):
+		return Errorf(KindInvalid, "no suite can have this name")
 	case q.Skip < 0:
 		return Errorf(KindInvalid, "skip is %d, must not be negative", q.Skip)
 	case len(q.Names) > MaxRecordNames:
@@ -131,7 +166,7 @@ func (c *Conn) readRecordPages(ctx context.Context, q IndexRecordQuery) ([]Recor
 func (q IndexRecordQuery) split() []RecordRequest {
 	var requests []RecordRequest
 	for len(requests) == 0 || len(q.Names) > 0 || len(q.Files) > 0 {
-		part := IndexRecordQuery{Index: q.Index, Files: q.Files[:min(len(q.Files), MaxListed)]}
+		part := IndexRecordQuery{Index: q.Index, Suites: q.Suites, Files: q.Files[:min(len(q.Files), MaxListed)]}
 		for _, name := range q.Names[:min(len(q.Names), MaxRecordNames)] {
 			part.Names = append(part.Names, RecordedText(name))
 		}

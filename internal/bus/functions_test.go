@@ -64,6 +64,18 @@ func (naming) FileDecisions(_ context.Context, _ []string, files []attest.Digest
 	return nil, named("FileDecisions", len(files))
 }
 
+func (naming) FileOrigins(_ context.Context, _ []string, files []attest.Digest) ([]bus.FileOrigin, *bus.Error) {
+	return nil, named("FileOrigins", len(files))
+}
+
+func (naming) ReportUpload(_ context.Context, p string, u bus.Upload) *bus.Error {
+	return named("ReportUpload", p, u.Request)
+}
+
+func (naming) HostRecord(_ context.Context, p string, n bus.IndexName) (bus.HostRecord, *bus.Error) {
+	return bus.HostRecord{}, named("HostRecord", p, n.Index)
+}
+
 func (naming) ChangedFiles(_ context.Context, _ []string, since int64) (bus.Changes, *bus.Error) {
 	return bus.Changes{}, named("ChangedFiles", since)
 }
@@ -221,6 +233,9 @@ func TestFunctionsThatShareASubjectReachTheirOwnMethods(t *testing.T) {
 		{errorOf(p.Status(ctx, bus.StatusRequest{Release: d})), named("Status")},
 		{errorOf(p.ListReleases(ctx, bus.ListRequest{Suite: "stable"})), named("ListReleases", "stable")},
 		{errorOf(p.FileDecisions(ctx, []string{"stable"}, []attest.Digest{{1}})), named("FileDecisions", 1)},
+		{errorOf(p.FileOrigins(ctx, []string{"stable"}, []attest.Digest{{1}})), named("FileOrigins", 1)},
+		{p.ReportUpload(ctx, "press", bus.Upload{Request: d}), named("ReportUpload", "press", d)},
+		{errorOf(p.HostRecord(ctx, "press", bus.IndexName{Suite: "stable", Index: "apt"})), named("HostRecord", "press", "apt")},
 		{errorOf(p.ChangedFiles(ctx, []string{"stable"}, 0)), named("ChangedFiles", 0)},
 		{errorOf(p.Notices(ctx, []string{"stable"}, 0)), named("Notices", 0)},
 		{errorOf(p.Search(ctx, "hello=1.0")), named("Search", "hello=1.0")},

@@ -239,9 +239,10 @@ type StatusRequest struct {
 // ListRequest narrows a list of releases, which begins with the newest. Empty members
 // narrow nothing.
 type ListRequest struct {
-	Suite  string `json:"suite,omitzero"`
-	Source string `json:"source,omitzero"`
-	State  State  `json:"state,omitzero"`
+	Suite   string `json:"suite,omitzero"`
+	Source  string `json:"source,omitzero"`
+	Version string `json:"version,omitzero"` // does not narrow the requests without a release
+	State   State  `json:"state,omitzero"`
 	// Opened and Release identify the last release that was listed so far. The list continues after it.
 	Opened  attest.Time   `json:"opened,omitzero"`
 	Release attest.Digest `json:"release,omitzero"`

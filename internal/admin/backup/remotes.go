@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -55,7 +56,7 @@ func (o RestoreOptions) download(ctx context.Context, address remote.Address, di
 	if err != nil {
 		return err
 	}
-	if err := c.Close(); err != nil {
+	if err := errors.Join(c.FetchEvidence(ctx), c.Close()); err != nil {
 		return err
 	}
 	root, err := os.OpenRoot(dir)

@@ -77,6 +77,9 @@ func (u *update) awaitDecisions(ctx context.Context, suites []string, files []at
 // its current evidence. The reasons why files have no valid evidence are recorded in
 // u.problems.
 func (u *update) supplyEvidence(ctx context.Context, byFile decisions) error {
+	if err := u.makeReadable(ctx, slices.Collect(maps.Keys(byFile))); err != nil {
+		return err
+	}
 	// Assume at first that the release of each file ended unsigned. The steps below clear
 	// this problem, or replace it with another reason.
 	for file := range byFile {

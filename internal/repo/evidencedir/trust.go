@@ -93,6 +93,9 @@ func (u *update) reconcileEvidence(ctx context.Context) error {
 	if err := u.load(); err != nil || u.inventory.Policy == newest {
 		return err
 	}
+	if err := u.makeReadable(ctx, u.dir.present.sorted()); err != nil {
+		return err
+	}
 	u.inventory.Policy = attest.Digest{} // so that an interrupted run starts again
 	clear(u.inventory.Invalid)
 	clear(u.inventory.BelowThreshold)

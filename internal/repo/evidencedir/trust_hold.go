@@ -61,6 +61,10 @@ func (u *update) lostIndexes(ctx context.Context, served evidence.Trust) ([]stri
 	if err := u.load(); err != nil {
 		return nil, err
 	}
+	// A new policy has all evidence read anyway, here or in [update.reconcileEvidence].
+	if err := u.makeReadable(ctx, u.dir.present.sorted()); err != nil {
+		return nil, err
+	}
 	var lost []string
 	for _, name := range slices.Sorted(maps.Keys(u.inventory.Indexes)) {
 		if u.rulesOf(name) == nil {

@@ -51,7 +51,10 @@ type Writer struct {
 	// Prove calls check on the evidence in data, and returns the evidence that check
 	// accepted. If check needs it, Prove adds the proof that the decision was logged before
 	// its policy ended.
-	Prove    func(ctx context.Context, data []byte, check func([]byte) error) ([]byte, error)
+	Prove func(ctx context.Context, data []byte, check func([]byte) error) ([]byte, error)
+	// Fetch, if not nil, is called before stored evidence is read, with its paths below Root.
+	// It serves a partial copy of a repository, where that evidence is an empty file at first.
+	Fetch    func(ctx context.Context, paths []string) error
 	Deadline time.Time // limits all waiting
 	Progress Progress
 	// Invocation formats the commands that warnings recommend.
@@ -241,6 +244,18 @@ func (u *update) reportProgress(what string, done, all int) {
 	if time.Since(u.began) > 2*time.Second {
 		u.Progress.Count(what, done, all)
 	}
+}
+
+// makeReadable calls u.Fetch for the stored evidence of files.
+func (u *update) makeReadable(ctx context.Context, files []attest.Digest) error {
+	if u.Fetch == nil {
+		return nil
+	}
+	paths := make([]string, len(files))
+	for i, file := range files {
+		paths[i] = evidencelayout.EvidencePath(u.dir.suite, file)
+	}
+	return u.Fetch(ctx, paths)
 }
 
 // suites returns the suites whose decisions count for index, or for any index of the

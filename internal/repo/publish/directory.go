@@ -117,7 +117,7 @@ func (d *directory) makeRoom(ctx context.Context, t signindex.Target, name strin
 // repository may leave out withdrawn packages.
 func (d *directory) completeState(ctx context.Context, s *State) error {
 	for _, x := range s.Indexes {
-		if x.Served == nil && x.Signed != nil {
+		if x.Served == nil && x.Signed != nil && !d.change.mayReplace() {
 			if err := x.readWithdrawn(ctx); err != nil {
 				return err
 			}

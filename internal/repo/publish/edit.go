@@ -166,7 +166,7 @@ func (e *Edit) read(ctx context.Context, scratch *scratchDirectory) error {
 		return e.site.Fetch(ctx, samePaths)
 	}
 	// A restore checks every file.
-	if err := e.site.Fetch(ctx, standIns); err != nil || e.Withdrawn != nil {
+	if err := e.site.Fetch(ctx, standIns); err != nil || e.Withdrawn != nil || e.signedFault != nil {
 		return err
 	}
 	return e.readWithdrawn(ctx)

@@ -40,7 +40,7 @@ func (s *State) FinishPending(ctx context.Context) error {
 
 // finishAlone is like [IndexState.finishPending] for an opened index that is in no [State].
 func (x *IndexState) finishAlone(ctx context.Context) (err error) {
-	if x.evidence, err = signindex.OpenEvidence(ctx, x.client, x.site.Place().Dir, x.Suite.Name); err != nil {
+	if x.evidence, err = signindex.OpenEvidence(ctx, x.client, x.site.Place().Dir, x.Suite.Name, x.site.Fetch); err != nil {
 		return err
 	}
 	if err := x.readSite(); err != nil {

@@ -143,7 +143,7 @@ func (s *State) inLockOrder() []*IndexState {
 // openEvidence returns the writer that the indexes of suite share.
 func (s *State) openEvidence(ctx context.Context, suite string) (*evidencedir.Writer, error) {
 	if s.writers[suite] == nil {
-		writer, err := signindex.OpenEvidence(ctx, s.Site.publisher(), s.Site.Place().Dir, suite)
+		writer, err := signindex.OpenEvidence(ctx, s.Site.publisher(), s.Site.Place().Dir, suite, s.Site.Fetch)
 		if err != nil {
 			return nil, err
 		}

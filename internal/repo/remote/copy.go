@@ -23,7 +23,7 @@ const (
 	recordFile     = stateDirectory + "/record"
 	addressFile    = stateDirectory + "/remote"
 	// partialFile replaces the other two files in a partial copy, which has empty files
-	// (stand-ins) in place of packages. No other process may upload such a copy.
+	// (stand-ins) in place of packages and others. No other process may upload such a copy.
 	partialFile = stateDirectory + "/partial"
 )
 
@@ -40,7 +40,7 @@ type Copy struct {
 
 	// The other fields are set only by DownloadIndexes.
 	isPartial bool
-	// standIns holds the names of the packages that are only empty files here. The record
+	// standIns holds the names of the files that are only empty files here. The record
 	// has unknownDigest for them, and for their twins: the second copies that a bucket
 	// keeps of files with a + in their names.
 	standIns  map[string]bool
@@ -100,10 +100,16 @@ func (c *Copy) Packages() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.record)), func(name string) bool { return !isPackage(name) || twins[name] })
 }
 
-// IsStandIn reports whether name is a package that [DownloadIndexes] has left out, and that
-// [Copy.Fetch] has not fetched. The result does not depend on what the caller has written
-// to the file.
-func (c *Copy) IsStandIn(name string) bool { return c.standIns[name] }
+// IsStandIn reports whether name is a file that [DownloadIndexes] has left out, and that
+// [Copy.Fetch] has not fetched. A package stays a stand-in whatever the caller writes to it.
+// Any other file is no longer one when the caller replaces or deletes it.
+func (c *Copy) IsStandIn(name string) bool {
+	if !c.standIns[name] || isPackage(name) {
+		return c.standIns[name]
+	}
+	info, err := os.Stat(c.path(name))
+	return err == nil && info.Size() == 0
+}
 
 // path returns the local path of the file name.
 func (c *Copy) path(name string) string { return filepath.Join(c.Dir, name) }

@@ -8,9 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"unicode"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/userfile"
 )
 
 // Download copies the files of the host at a into dir, which must be missing or empty. It
@@ -22,9 +26,10 @@ func Download(ctx context.Context, a Address, dir string) (*Copy, error) {
 	return download(ctx, a, dir, false)
 }
 
-// DownloadIndexes is like [Download], but it transfers no package. Each package gets a stand-in: an empty
-// file, which the caller may resize or delete. A stand-in is never uploaded, so the caller must call
-// [Copy.Fetch] before it reads or replaces a package. Only the returned Copy can upload the directory.
+// DownloadIndexes is like [Download], but leaves out the files that pile up: the packages, their
+// evidence, and the lists and evidence of earlier indexes. Each gets a stand-in, which is an empty
+// file. The caller must call [Copy.Fetch] before it reads such a file, or replaces a package.
+// Only the returned Copy can upload the directory.
 func DownloadIndexes(ctx context.Context, a Address, dir string) (*Copy, error) {
 	return download(ctx, a, dir, true)
 }
@@ -59,16 +64,28 @@ func (c *Copy) fill(ctx context.Context) error {
 		return err
 	}
 	names := slices.Sorted(maps.Keys(files))
+	// Without the marker, all files but packages are uploaded again; see recordDownload.
+	_, hasMarker := files[markerName]
 	var wanted, leftOut []string
+	byDigest := map[string][]string{}
 	for _, name := range names {
-		if c.isPartial && isPackage(name) {
+		switch digest := digestIn(name); {
+		case c.isPartial && isPackage(name):
 			leftOut = append(leftOut, name)
-		} else {
+		case c.isPartial && digest != "" && (hasMarker || c.address.IsBranch()):
+			byDigest[digest] = append(byDigest[digest], name)
+		default:
 			wanted = append(wanted, name)
 		}
 	}
 	if err := c.host.get(ctx, wanted, c.Dir); err != nil {
 		return err
+	}
+	if err := c.getReferenced(ctx, matching(wanted, isSigned), byDigest); err != nil {
+		return err
+	}
+	for _, names := range byDigest {
+		leftOut = append(leftOut, names...)
 	}
 	if err := c.recordDownload(); err != nil {
 		return err
@@ -87,6 +104,27 @@ func (c *Copy) fill(ctx context.Context) error {
 		}
 	}
 	return c.saveRecord()
+}
+
+// getReferenced downloads the lists and the evidence of the downloaded indexes, and deletes them
+// from byDigest, which has the names of the host's files by the digest in these names.
+func (c *Copy) getReferenced(ctx context.Context, indexes []string, byDigest map[string][]string) error {
+	var names []string
+	for _, index := range indexes {
+		if strings.HasSuffix(index, ".json") {
+			continue
+		}
+		content, err := userfile.ReadFile(c.path(index), maxListing)
+		if osfile.IgnoreMissing(err) != nil {
+			return err
+		}
+		isNotHex := func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }
+		for _, digest := range append(strings.FieldsFunc(string(content), isNotHex), attest.SHA256(content).String()) {
+			names = append(names, byDigest[digest]...)
+			delete(byDigest, digest)
+		}
+	}
+	return c.host.get(ctx, names, c.Dir)
 }
 
 // recordDownload creates the record from the files in the directory.
@@ -118,6 +156,12 @@ func (c *Copy) createStandIns(names []string) error {
 		c.record.set(name, unknownDigest)
 	}
 	return createEmpty(c.Dir, append([]string{partialFile}, names...))
+}
+
+// FetchEvidence is like [Copy.Fetch], for all evidence.
+func (c *Copy) FetchEvidence(ctx context.Context) error {
+	isEvidence := func(name string) bool { return strings.HasSuffix(name, ".json") }
+	return c.Fetch(ctx, matching(slices.Collect(maps.Keys(c.standIns)), isEvidence)...)
 }
 
 // Fetch replaces the named stand-ins with the real files, in one transfer. It ignores all other names. If the

@@ -1,12 +1,17 @@
 package remote
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"io/fs"
+	"path"
 	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/reprosign/reprosign/attest"
 )
 
 // All names in this package are slash-separated paths, relative to the top of the
@@ -59,6 +64,18 @@ func isIndex(name string) bool { return indexName.MatchString(name) }
 // isSigned reports whether name is an index, apt's Release or pacman's NAME.files, or the
 // signature or the evidence of one of these.
 func isSigned(name string) bool { return signedName.MatchString(name) }
+
+// digestIn returns the SHA-256 in the name of a list or of an evidence file, in hex. It returns
+// "" for other names.
+func digestIn(name string) string {
+	dir, base := path.Split(name)
+	digest := base[:min(len(base), hex.EncodedLen(sha256.Size))]
+	isKnownPlace := strings.HasSuffix(dir, "/by-hash/SHA256/") || dir == "repodata/" || strings.HasPrefix(dir, "reprosign/")
+	if _, err := attest.ParseDigest(digest); err != nil || !isKnownPlace {
+		return ""
+	}
+	return digest
+}
 
 // isPage reports whether name is one of the web pages that the admins upload, such as the
 // installation page. Unlike other files, a page is not uploaded again just to give it a

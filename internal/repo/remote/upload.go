@@ -50,7 +50,7 @@ func (c *Copy) dropUnchanged(files localFiles) {
 // before the indexes that list them. A branch gets one commit. After a failure, Upload can
 // be called again.
 //
-// A stand-in (the empty file in place of a package that was not downloaded) is never read
+// A stand-in (the empty file in place of a file that was not downloaded) is never read
 // or sent, but deleting it deletes the host's file. A copy from [DownloadIndexes] refuses
 // to send a new or changed package, which is the task of [Copy.UploadPackages].
 //

@@ -48,7 +48,9 @@ func (r *rollback) choose(ctx context.Context, targets []signindex.Target) error
 	//     the facts.
 	//   - So are the packages that one index needs in order to go back to the same release as
 	//     the other.
-	r.setAsideUnlisted()
+	if err := r.setAsideUnlisted(ctx); err != nil {
+		return err
+	}
 	for _, x := range r.indexes {
 		if err := x.readUnrecorded(ctx); err != nil {
 			return err
@@ -63,8 +65,10 @@ func (r *rollback) choose(ctx context.Context, targets []signindex.Target) error
 	if refusal, isRefusal := errors.AsType[*history.Refusal](err); isRefusal {
 		return r.participants()[refusal.Index].explainRefusal(refusal)
 	}
-	r.dropUnconcerned()
-	return err
+	if err != nil {
+		return err
+	}
+	return r.dropUnconcerned(ctx)
 }
 
 // participants returns the indexes that take part in the choice, in the order that
@@ -97,15 +101,21 @@ func (r *rollback) updatePlans() error {
 // cannot hold up another index that is affected. If no index is affected, all stay. An index
 // also stays if its site shows what clients get, because the rollback then delivers the packages
 // of an interrupted job too.
-func (r *rollback) dropUnconcerned() {
-	concerned := slices.DeleteFunc(slices.Clone(r.indexes), func(x *indexRollback) bool {
-		// The index is unaffected if the plan concerns none of its packages, and the releases
-		// in r.unlisted have no package for it.
-		return x.facts.Host == nil && len(x.plan.Offers) == 0 && len(x.plan.Bad) == 0 && len(x.facts.attemptsAt(r.unlisted...)) == 0
-	})
+func (r *rollback) dropUnconcerned(ctx context.Context) error {
+	var concerned []*indexRollback
+	for _, x := range r.indexes {
+		unlisted, err := x.facts.attemptsAt(ctx, r.unlisted...)
+		if err != nil {
+			return err
+		}
+		if x.facts.Host != nil || len(x.plan.Offers) > 0 || len(x.plan.Bad) > 0 || len(unlisted) > 0 {
+			concerned = append(concerned, x)
+		}
+	}
 	if len(concerned) > 0 {
 		r.indexes = concerned
 	}
+	return nil
 }
 
 // findTargets returns the indexes of the repository.

@@ -3,7 +3,6 @@ package rollback
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -13,7 +12,6 @@ import (
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
-	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
@@ -22,7 +20,7 @@ import (
 )
 
 // maxConcurrentQueries limits a rollback's concurrent requests to the coordinator. A source
-// can have hundreds of old files.
+// can have hundreds of releases.
 const maxConcurrentQueries = 4
 
 // rollbackFacts holds the coordinator's information about the sources that a rollback
@@ -41,9 +39,9 @@ type rollbackFacts struct {
 	listed []history.Span // the entries of the last signed index, which is verified
 	twin   string         // an apt component that lists the same packages as main, or ""
 
-	isSigned bool                            // the index has been signed at least once
-	sources  []string                        // the names for which the history is complete
-	releases map[string][]*bus.ReleaseStatus // by source; only releases with packages for the index
+	isSigned bool                                     // the index has been signed at least once
+	sources  []string                                 // the names for which the history is complete
+	attempts map[history.Release][]*bus.ReleaseStatus // the results of readAttempts
 }
 
 // newRollbackFacts returns facts that have yet to be read. last is nil if the index was never signed.
@@ -58,7 +56,7 @@ func newRollbackFacts(conn *bus.Conn, t signindex.Target, format *indexformat.Fo
 		conn:     conn,
 		index:    bus.IndexName(t.Name()),
 		suites:   t.CountedSuites(),
-		releases: map[string][]*bus.ReleaseStatus{},
+		attempts: map[history.Release][]*bus.ReleaseStatus{},
 	}
 	if last != nil {
 		f.isSigned = true
@@ -76,9 +74,6 @@ func (f *rollbackFacts) read(ctx context.Context, names []string, given []histor
 	var packages []string
 	for previousCount := 0; previousCount < len(sources)+len(packages); {
 		previousCount = len(sources) + len(packages)
-		if err := f.readReleases(ctx, sources); err != nil {
-			return err
-		}
 		if err := f.readSpans(ctx, slices.Concat(sources, packages)); err != nil {
 			return err
 		}
@@ -98,16 +93,10 @@ func (f *rollbackFacts) read(ctx context.Context, names []string, given []histor
 	return f.checkListedSpans()
 }
 
-// readSpans sets f.Spans to the coordinator's record for names and for the packages of the
-// known releases.
+// readSpans sets f.Spans to the coordinator's record for names, and for the packages that were
+// built from sources with these names.
 func (f *rollbackFacts) readSpans(ctx context.Context, names []string) (err error) {
-	q := bus.IndexRecordQuery{Index: f.index, Names: names}
-	for _, release := range f.allReleases() {
-		for _, a := range f.packagesOf(release) {
-			q.Files = append(q.Files, a.SHA256)
-		}
-	}
-	f.Spans, err = f.conn.IndexRecord(ctx, q)
+	f.Spans, err = f.conn.IndexRecord(ctx, bus.IndexRecordQuery{Index: f.index, Names: names, Suites: f.suites})
 	f.Spans = mergeIntoMain(f.Spans, f.twin)
 	return publisher.AdviseRetry(err)
 }
@@ -130,41 +119,36 @@ func (f *rollbackFacts) checkListedSpans() error {
 	return nil
 }
 
-func (f *rollbackFacts) readReleases(ctx context.Context, sources []string) error {
-	for _, source := range sources {
-		if _, known := f.releases[source]; known {
-			continue
-		}
-		ids, err := f.listReleases(ctx, source)
-		if err != nil {
-			return err
-		}
-		releases, err := queryEach(ctx, f.conn, ids, statement.StatusOf)
-		if err != nil {
-			return err
-		}
-		f.releases[source] = slices.DeleteFunc(releases, func(r *bus.ReleaseStatus) bool { return len(f.packagesOf(r)) == 0 })
-		for _, status := range f.releases[source] {
-			f.recordDecision(status)
-		}
+// readAttempts returns the status of each build request and retry for release, for all
+// architectures, if it has packages for the index. An empty version stands for all versions.
+func (f *rollbackFacts) readAttempts(ctx context.Context, release history.Release) ([]*bus.ReleaseStatus, error) {
+	if attempts, isRead := f.attempts[release]; isRead || release.Source == "" {
+		return attempts, nil
 	}
-	return nil
+	ids, err := f.listAttempts(ctx, release)
+	if err != nil {
+		return nil, err
+	}
+	attempts := make([]*bus.ReleaseStatus, len(ids))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrentQueries)
+	for i, id := range ids {
+		group.Go(func() (err error) {
+			attempts[i], err = statement.StatusOf(ctx, f.conn, id)
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	f.attempts[release] = slices.DeleteFunc(attempts, func(r *bus.ReleaseStatus) bool { return len(f.packagesOf(r)) == 0 })
+	return f.attempts[release], nil
 }
 
-// recordDecision updates f.Decided, which has the lowest log index among all attempts at a
-// release.
-func (f *rollbackFacts) recordDecision(status *bus.ReleaseStatus) {
-	release := history.Release{Source: status.Source, Version: status.Version}
-	first, isKnown := f.Decided[release]
-	if status.LogIndex != nil && (!isKnown || *status.LogIndex < first) {
-		f.Decided[release] = *status.LogIndex
-	}
-}
-
-func (f *rollbackFacts) listReleases(ctx context.Context, source string) ([]attest.Digest, error) {
+func (f *rollbackFacts) listAttempts(ctx context.Context, release history.Release) ([]attest.Digest, error) {
 	var ids []attest.Digest
 	for _, suite := range f.suites {
-		q := bus.ListRequest{Suite: suite, Source: source}
+		q := bus.ListRequest{Suite: suite, Source: release.Source, Version: release.Version}
 		for hasMore := true; hasMore; {
 			page, err := f.conn.ListReleases(ctx, q)
 			if err != nil {
@@ -182,20 +166,35 @@ func (f *rollbackFacts) listReleases(ctx context.Context, source string) ([]atte
 	return ids, nil
 }
 
-func (f *rollbackFacts) allReleases() []*bus.ReleaseStatus {
+// allAttemptsAt is like attemptsAt, for all versions of sources. That takes one request for
+// each release, so the usual rollback must not need it.
+func (f *rollbackFacts) allAttemptsAt(ctx context.Context, sources ...string) ([]*bus.ReleaseStatus, error) {
 	var all []*bus.ReleaseStatus
-	for _, source := range slices.Sorted(maps.Keys(f.releases)) {
-		all = append(all, f.releases[source]...)
+	for _, source := range slices.Sorted(slices.Values(sources)) {
+		attempts, err := f.readAttempts(ctx, history.Release{Source: source})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, attempts...)
 	}
-	return all
+	return all, nil
 }
 
-// attemptsAt returns the status of each known build request and retry that has the source
-// and version of one of releases, for all architectures.
-func (f *rollbackFacts) attemptsAt(releases ...history.Release) []*bus.ReleaseStatus {
-	return slices.DeleteFunc(f.allReleases(), func(r *bus.ReleaseStatus) bool {
-		return !slices.Contains(releases, history.Release{Source: r.Source, Version: r.Version})
-	})
+// attemptsAt returns the attempts at each of releases; see [rollbackFacts.readAttempts]. An
+// incomplete name has none.
+func (f *rollbackFacts) attemptsAt(ctx context.Context, releases ...history.Release) ([]*bus.ReleaseStatus, error) {
+	var all []*bus.ReleaseStatus
+	for _, release := range releases {
+		if release.Version == "" {
+			continue
+		}
+		attempts, err := f.readAttempts(ctx, release)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, attempts...)
+	}
+	return all, nil
 }
 
 // packagesOf returns the files of a release that the index can list.
@@ -205,71 +204,35 @@ func (f *rollbackFacts) packagesOf(release *bus.ReleaseStatus) []bus.ArtifactSta
 	})
 }
 
-// readFiles fetches the withdrawal state of each of files that is not known yet, and stores
-// it in f.Withdrawn. If a release in f.suites contains the file, it stores the first such
-// release in f.Releases.
+// readFiles adds what the coordinator knows about files to f.Withdrawn, f.Releases and f.Decided.
 func (f *rollbackFacts) readFiles(ctx context.Context, files []attest.Digest) error {
 	unknown := slices.DeleteFunc(slices.Clone(files), func(file attest.Digest) bool {
 		_, known := f.Withdrawn[file]
 		return known
 	})
-	states, err := queryEach(ctx, f.conn, unknown, readFileState)
+	origins, err := f.conn.FileOrigins(ctx, f.suites, unknown)
 	if err != nil {
 		return err
 	}
-	isInCountedSuite := func(h bus.Holder) bool { return slices.Contains(f.suites, h.Suite) }
-	for i, state := range states {
-		f.Withdrawn[unknown[i]] = state.withdrawal
-		if first := slices.IndexFunc(state.holders, isInCountedSuite); first >= 0 {
-			f.Releases[unknown[i]] = history.Release{Source: state.holders[first].Source, Version: state.holders[first].Version}
+	for _, o := range origins {
+		switch {
+		case o.IsWithdrawnByAdmin:
+			f.Withdrawn[o.File] = history.WithdrawnByAdmin
+		case o.IsWithdrawn:
+			f.Withdrawn[o.File] = history.WithdrawnByOthers
+		default:
+			f.Withdrawn[o.File] = history.NotWithdrawn
+		}
+		if o.Source == "" {
+			continue
+		}
+		release := history.Release{Source: o.Source, Version: o.Version}
+		f.Releases[o.File] = release
+		if first, isKnown := f.Decided[release]; o.LogIndex != nil && (!isKnown || *o.LogIndex < first) {
+			f.Decided[release] = *o.LogIndex
 		}
 	}
 	return nil
-}
-
-// fileState holds the releases that contain a file, and the file's withdrawal state.
-type fileState struct {
-	holders    []bus.Holder
-	withdrawal history.Withdrawal
-}
-
-func readFileState(ctx context.Context, conn *bus.Conn, file attest.Digest) (fileState, error) {
-	found, err := query.Target{Digest: file}.Withdrawable(ctx, conn)
-	if err != nil {
-		return fileState{}, err
-	}
-	lost, err := statement.FetchLost(ctx, conn, file)
-	if err != nil {
-		return fileState{}, err
-	}
-	isByAdmin := func(e *attest.Envelope) bool {
-		w, err := attest.ParseWithdrawal(e.Payload)
-		return err == nil && w.Role == attest.RoleAdmin
-	}
-	state := fileState{holders: found.Holders}
-	switch {
-	case slices.ContainsFunc(found.Withdrawals, isByAdmin):
-		state.withdrawal = history.WithdrawnByAdmin
-	// This includes withdrawals whose log entries were lost in a restore from a backup.
-	case len(found.Withdrawals) > 0 || len(lost.Withdrawals) > 0:
-		state.withdrawal = history.WithdrawnByOthers
-	}
-	return state, nil
-}
-
-// queryEach calls fetch for each of digests concurrently, and returns the results in the
-// same order.
-func queryEach[A any](ctx context.Context, conn *bus.Conn, digests []attest.Digest, fetch func(context.Context, *bus.Conn, attest.Digest) (A, error)) ([]A, error) {
-	results := make([]A, len(digests))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(maxConcurrentQueries)
-	for i, digest := range digests {
-		group.Go(func() (err error) {
-			results[i], err = fetch(ctx, conn, digest)
-			return err
-		})
-	}
-	return results, group.Wait()
 }
 
 // appendNew appends the items that list does not contain yet. It is meant for short lists.

@@ -22,8 +22,9 @@ var forgeAddress = regexp.MustCompile(`^(?:https://|ssh://(?:git@)?|git@)(\w[\w.
 func (r *rollback) hintForges(ctx context.Context) {
 	var hints []string
 	for _, x := range r.indexes {
-		for _, status := range x.facts.attemptsAt(r.badReleases()...) {
-			// A hint is no reason to interrupt a rollback.
+		// A hint is no reason to interrupt a rollback, so errors are ignored.
+		attempts, _ := x.facts.attemptsAt(ctx, r.badReleases()...)
+		for _, status := range attempts {
 			if release, err := query.DescribeFully(ctx, r.conn, status); err == nil && release.Git != nil {
 				hints = appendNew(hints, forgeHint(release.Git.GitSource))
 			}

@@ -33,8 +33,12 @@ func (r *rollback) readLacking(ctx context.Context) error {
 // first, and packages whose name no index has listed, because the publisher evidently does
 // not offer them.
 func (x *indexRollback) readUnlisted(ctx context.Context, release history.Release) error {
+	attempts, err := x.facts.attemptsAt(ctx, release)
+	if err != nil {
+		return err
+	}
 	names := map[attest.Digest]string{}
-	for _, status := range x.facts.attemptsAt(release) {
+	for _, status := range attempts {
 		for _, a := range x.facts.packagesOf(status) {
 			fileName := artifactname.Short(a.Name)
 			// Avoid the download if the file name already shows that the package is not

@@ -65,7 +65,11 @@ func (r *rollback) findMissingStatements(ctx context.Context) (*rollbackStatemen
 // addMissingStatements adds to s what this index requires: the withdrawals of the bad
 // releases, the withdrawals of their packages, and the permissions for the older files.
 func (x *indexRollback) addMissingStatements(ctx context.Context, s *rollbackStatements) error {
-	for _, release := range x.facts.attemptsAt(x.badReleases()...) {
+	attempts, err := x.facts.attemptsAt(ctx, x.badReleases()...)
+	if err != nil {
+		return err
+	}
+	for _, release := range attempts {
 		if release.State != bus.StateWithdrawn && !s.hasRelease(release.Release) {
 			s.releases = append(s.releases, release)
 		}
@@ -101,8 +105,12 @@ func (r *rollback) badReleases() []history.Release {
 // the index has listed, and the files that filesOf selects from all builds of the bad
 // releases. A selected file counts only if the bad release was the first to contain it.
 func (x *indexRollback) findBadFiles(ctx context.Context, filesOf func(*bus.ReleaseStatus) []bus.ArtifactStatus) (map[attest.Digest]string, error) {
+	attempts, err := x.facts.attemptsAt(ctx, x.badReleases()...)
+	if err != nil {
+		return nil, err
+	}
 	bad := map[attest.Digest]string{}
-	for _, release := range x.facts.attemptsAt(x.badReleases()...) {
+	for _, release := range attempts {
 		for _, a := range filesOf(release) {
 			if err := x.facts.readFiles(ctx, []attest.Digest{a.SHA256}); err != nil {
 				return nil, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/packaging"
+	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/format/artifactname"
 	"github.com/reprosign/reprosign/internal/format/pkgname"
 	"github.com/reprosign/reprosign/internal/repo/history"
@@ -44,13 +45,17 @@ func (f olderFile) leavesIn(d attest.IndexDecision) bool {
 // setAsideUnlisted moves requests from r.requests to r.unlisted if they name a release that
 // the record lacks, while an index lists another version of its packages. Such a release
 // was never published here, or left the index before the record begins.
-func (r *rollback) setAsideUnlisted() {
+func (r *rollback) setAsideUnlisted(ctx context.Context) error {
 	var remaining []history.Request
 	for _, q := range r.requests {
 		var named []history.Release
 		if _, err := history.Choose(r.histories(), q); errors.Is(err, history.ErrUnknownVersion) {
 			for _, x := range r.indexes {
-				named = append(named, x.findReleasesOfListedPackages(q)...)
+				attempts, err := x.facts.allAttemptsAt(ctx, q.Name)
+				if err != nil {
+					return err
+				}
+				named = append(named, x.findReleasesOfListedPackages(q, attempts)...)
 			}
 		}
 		r.unlisted = appendNew(r.unlisted, named...)
@@ -59,12 +64,14 @@ func (r *rollback) setAsideUnlisted() {
 		}
 	}
 	r.requests = remaining
+	return nil
 }
 
-// findReleasesOfListedPackages returns the releases that q names, if the index lists any version of their packages.
-func (x *indexRollback) findReleasesOfListedPackages(q history.Request) []history.Release {
+// findReleasesOfListedPackages returns the releases among attempts that q names, if the index
+// lists any version of their packages.
+func (x *indexRollback) findReleasesOfListedPackages(q history.Request, attempts []*bus.ReleaseStatus) []history.Release {
 	var releases []history.Release
-	for _, release := range x.facts.releases[q.Name] {
+	for _, release := range attempts {
 		for _, a := range x.facts.packagesOf(release) {
 			p := x.readFileName(artifactname.Short(a.Name), release.Version)
 			// q may have the release's version, with or without the "v" of a tag, or the
@@ -141,7 +148,11 @@ func (x *indexRollback) findOlderFiles(ctx context.Context) ([]olderFile, error)
 	for sha256, p := range x.copies {
 		byDigest[sha256] = olderFile{fileName: filepath.Base(p.Path), sha256: sha256, name: p.Name, architecture: p.Architecture}
 	}
-	for _, release := range x.facts.allReleases() {
+	attempts, err := x.facts.allAttemptsAt(ctx, x.facts.sources...)
+	if err != nil {
+		return nil, err
+	}
+	for _, release := range attempts {
 		for _, a := range x.facts.packagesOf(release) {
 			// Keep the entry of a local copy, whose since is zero, or of an earlier release.
 			if known, isKnown := byDigest[a.SHA256]; isKnown && known.since < release.Opened {

@@ -14,9 +14,9 @@ import (
 
 // OpenEvidence returns a writer for the evidence directory of the repository at root. It first
 // updates the withdrawals and policies there, because clients need them even if the index is
-// delayed or refused. Call [CloseEvidence] at the end.
-func OpenEvidence(ctx context.Context, c *publisher.Client, root, suite string) (*evidencedir.Writer, error) {
-	writer := &evidencedir.Writer{Root: root, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
+// delayed or refused. fetch is for [evidencedir.Writer.Fetch]. Call [CloseEvidence] at the end.
+func OpenEvidence(ctx context.Context, c *publisher.Client, root, suite string, fetch func(context.Context, []string) error) (*evidencedir.Writer, error) {
+	writer := &evidencedir.Writer{Root: root, Fetch: fetch, Conn: c.Conn, Trust: c.Trust, Deadline: c.Deadline, Progress: c.Progress, Invocation: c.Invocation}
 	// After a change of policy, inclusion proofs are unavailable until the log has
 	// published that policy. Do not wait for that here: the index request waits for it, and
 	// reports the reason.

@@ -129,7 +129,7 @@ func (q *Request) checkLocally(ctx context.Context) error {
 // After an interruption at any point, it is safe to call Sign again for the same
 // files.
 func Sign(ctx context.Context, c *publisher.Client, x *Index, t Target) (_ *Result, err error) {
-	writer, err := OpenEvidence(ctx, c, x.Root, t.Suite.Name)
+	writer, err := OpenEvidence(ctx, c, x.Root, t.Suite.Name, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func CheckAndSign(ctx context.Context, c *publisher.Client, x *Index, t Target) 
 	if webfile.IsPrivate(x.Path) {
 		c.Progress.Warnf("other users cannot read %s; if a web server must, run chmod a+rX on the index and the packages, and write them with umask 022", x.Path)
 	}
-	writer, err := OpenEvidence(ctx, c, x.Root, t.Suite.Name)
+	writer, err := OpenEvidence(ctx, c, x.Root, t.Suite.Name, nil)
 	if err != nil {
 		return nil, err
 	}
