@@ -402,7 +402,8 @@ func (w *Writer) FileOrigins(ctx context.Context, suites []string, files []attes
 			       SELECT q.source, q.version, i.index
 			         FROM artifacts a
 			         JOIN releases r ON r.id = a.release AND r.logged_at IS NOT NULL
-			         JOIN requests q ON q.digest = r.request
+			         JOIN openings o ON o.id = a.release
+			         JOIN requests q ON q.digest = o.request
 			         JOIN decisions d ON d.release = a.release
 			         LEFT JOIN log_entries i ON i.leaf = d.leaf
 			        WHERE a.sha256 = f.sha256 AND a.suite = ANY($1::text[]) ORDER BY d.leaf LIMIT 1) first ON true`, suites, column(files))

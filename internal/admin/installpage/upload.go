@@ -63,7 +63,7 @@ func uploadOnce(ctx context.Context, page *export.Page, address remote.Address, 
 		return Result{}, err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // The directory has only copies of public files.
-	site, err := remote.DownloadIndexes(ctx, address, dir)
+	site, err := remote.DownloadPages(ctx, address, dir)
 	if err != nil {
 		return Result{}, err
 	}

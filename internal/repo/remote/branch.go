@@ -128,7 +128,7 @@ func (b *branch) list(ctx context.Context) (listing, error) {
 	if err := b.open(ctx); err != nil {
 		return nil, err
 	}
-	files := listing{}
+	files := make(listing, len(b.tree))
 	for path, entry := range b.tree {
 		if name, ok := b.nameOf(path); ok && !inHiddenDirectory(name) {
 			files[name] = entry.id

@@ -32,15 +32,19 @@ func createFile(root *os.Root, name string, content io.Reader) error {
 	return errors.Join(err, file.Close())
 }
 
-// createEmpty creates empty files with these names below dir.
+// createEmpty creates empty files with these names below dir, which must have no symlinks. There
+// can be thousands, and [os.Root] would open all directories again for each.
 func createEmpty(dir string, names []string) error {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close()
+	isCreated := map[string]bool{}
 	for _, name := range names {
-		if err := createFile(root, name, strings.NewReader("")); err != nil {
+		file := filepath.Join(dir, name)
+		if parent := filepath.Dir(file); !isCreated[parent] {
+			isCreated[parent] = true
+			if err := os.MkdirAll(parent, directoryMode); err != nil {
+				return err
+			}
+		}
+		if err := os.WriteFile(file, nil, fileMode); err != nil {
 			return err
 		}
 	}

@@ -6,15 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
-	"strings"
-	"unicode"
 
-	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
-	"github.com/reprosign/reprosign/internal/base/userfile"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 )
 
 // Download copies the files of the host at a into dir, which must be missing or empty. It
@@ -23,18 +21,34 @@ import (
 // files) in dir, so that another process can [Open] the directory. The caller must close
 // the Copy.
 func Download(ctx context.Context, a Address, dir string) (*Copy, error) {
-	return download(ctx, a, dir, false)
+	return download(ctx, a, dir, everything)
 }
 
-// DownloadIndexes is like [Download], but leaves out the files that pile up: the packages, their
-// evidence, and the lists and evidence of earlier indexes. Each gets a stand-in, which is an empty
-// file. The caller must call [Copy.Fetch] before it reads such a file, or replaces a package.
-// Only the returned Copy can upload the directory.
+// DownloadIndexes is like [Download], but leaves out the files that pile up. The lists of earlier
+// indexes are missing in dir, and stay on the host while their index's directory records them.
+// Packages and evidence get a stand-in, which is an empty file, so the caller must call
+// [Copy.Fetch] before it reads such a file, or replaces a package. Only the returned Copy can
+// upload the directory.
 func DownloadIndexes(ctx context.Context, a Address, dir string) (*Copy, error) {
-	return download(ctx, a, dir, true)
+	return download(ctx, a, dir, withStandIns)
 }
 
-func download(ctx context.Context, a Address, dir string, isPartial bool) (*Copy, error) {
+// DownloadPages is like [DownloadIndexes], for a caller that changes only web pages. It gets no
+// lists, packages or evidence, not even as stand-ins, and an upload leaves them alone.
+func DownloadPages(ctx context.Context, a Address, dir string) (*Copy, error) {
+	return download(ctx, a, dir, forPages)
+}
+
+// extent says how much of a host is downloaded.
+type extent int
+
+const (
+	everything extent = iota
+	withStandIns
+	forPages
+)
+
+func download(ctx context.Context, a Address, dir string, e extent) (*Copy, error) {
 	if err := os.MkdirAll(dir, directoryMode); err != nil {
 		return nil, err
 	}
@@ -50,49 +64,30 @@ func download(ctx context.Context, a Address, dir string, isPartial bool) (*Copy
 	if err != nil {
 		return nil, err
 	}
-	c.isPartial = isPartial
-	if err := c.fill(ctx); err != nil {
+	c.isPartial = e != everything
+	if err := c.fill(ctx, e); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
 }
 
 // fill downloads the host's files into the empty directory, and creates the record.
-func (c *Copy) fill(ctx context.Context) error {
+func (c *Copy) fill(ctx context.Context, e extent) error {
 	files, err := c.host.list(ctx)
 	if err != nil {
 		return err
 	}
 	names := slices.Sorted(maps.Keys(files))
-	// Without the marker, all files but packages are uploaded again; see recordDownload.
-	_, hasMarker := files[markerName]
-	var wanted, leftOut []string
-	byDigest := map[string][]string{}
-	for _, name := range names {
-		switch digest := digestIn(name); {
-		case c.isPartial && isPackage(name):
-			leftOut = append(leftOut, name)
-		case c.isPartial && digest != "" && (hasMarker || c.address.IsBranch()):
-			byDigest[digest] = append(byDigest[digest], name)
-		default:
-			wanted = append(wanted, name)
-		}
-	}
-	if err := c.host.get(ctx, wanted, c.Dir); err != nil {
+	leftOut, err := c.getNeeded(ctx, names, e)
+	if err != nil {
 		return err
-	}
-	if err := c.getReferenced(ctx, matching(wanted, isSigned), byDigest); err != nil {
-		return err
-	}
-	for _, names := range byDigest {
-		leftOut = append(leftOut, names...)
 	}
 	if err := c.recordDownload(); err != nil {
 		return err
 	}
 	if c.isPartial {
 		c.hostFiles = files
-		if err := c.createStandIns(leftOut); err != nil {
+		if err := c.recordLeftOut(leftOut); err != nil {
 			return err
 		}
 	}
@@ -106,25 +101,57 @@ func (c *Copy) fill(ctx context.Context) error {
 	return c.saveRecord()
 }
 
-// getReferenced downloads the lists and the evidence of the downloaded indexes, and deletes them
-// from byDigest, which has the names of the host's files by the digest in these names.
-func (c *Copy) getReferenced(ctx context.Context, indexes []string, byDigest map[string][]string) error {
-	var names []string
-	for _, index := range indexes {
-		if strings.HasSuffix(index, ".json") {
-			continue
-		}
-		content, err := userfile.ReadFile(c.path(index), maxListing)
-		if osfile.IgnoreMissing(err) != nil {
-			return err
-		}
-		isNotHex := func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }
-		for _, digest := range append(strings.FieldsFunc(string(content), isNotHex), attest.SHA256(content).String()) {
-			names = append(names, byDigest[digest]...)
-			delete(byDigest, digest)
+// getNeeded downloads those of the host's files that the copy needs, and returns the
+// others that it must know of.
+func (c *Copy) getNeeded(ctx context.Context, names []string, e extent) (leftOut []string, _ error) {
+	// A bucket without the marker gets its other files again; see recordDownload.
+	resends := !c.address.IsBranch() && !slices.Contains(names, markerName)
+	var first, byDigest []string
+	for _, name := range names {
+		switch {
+		case c.isPartial && isPackage(name):
+			leftOut = append(leftOut, name)
+		case c.isPartial && !resends && digestIn(name) != "":
+			byDigest = append(byDigest, name)
+		default:
+			first = append(first, name)
 		}
 	}
-	return c.host.get(ctx, names, c.Dir)
+	if err := c.host.get(ctx, first, c.Dir); err != nil || e == forPages {
+		return nil, err
+	}
+
+	// The first files show which lists and which evidence belong to the served indexes.
+	isIndexDigest := map[string]bool{}
+	for _, name := range matching(first, isSigned) {
+		if digest, _, err := osfile.Digest(c.path(name)); err == nil {
+			isIndexDigest[digest.String()] = true
+		}
+	}
+	isReplaced := c.replacedLists(first)
+	var second []string
+	for _, name := range byDigest {
+		if isReplaced[name] || isEvidence(name) && !isIndexDigest[digestIn(name)] {
+			leftOut = append(leftOut, name)
+		} else {
+			second = append(second, name)
+		}
+	}
+	return leftOut, c.host.get(ctx, second, c.Dir)
+}
+
+// replacedLists returns the names of the lists that are kept for clients of earlier indexes,
+// according to the records among names, which are files of the directory.
+func (c *Copy) replacedLists(names []string) map[string]bool {
+	lists := map[string]bool{}
+	for _, name := range names {
+		if dir, base := path.Split(name); base == repodir.ReplacedLists {
+			for list := range repodir.ReadReplacedLists(c.path(dir)) {
+				lists[dir+list] = true
+			}
+		}
+	}
+	return lists
 }
 
 // recordDownload creates the record from the files in the directory.
@@ -147,20 +174,23 @@ func (c *Copy) recordDownload() error {
 	return nil
 }
 
-// createStandIns creates and records a stand-in for each of names, and marks the directory
-// as partial.
-func (c *Copy) createStandIns(names []string) error {
+// recordLeftOut records that the host has names, creates the stand-ins among them, and marks the
+// directory as partial.
+func (c *Copy) recordLeftOut(names []string) error {
 	c.standIns = map[string]bool{}
+	empty := []string{partialFile}
 	for _, name := range names {
-		c.standIns[name] = true
 		c.record.set(name, unknownDigest)
+		if isPackage(name) || isEvidence(name) {
+			c.standIns[name] = true
+			empty = append(empty, name)
+		}
 	}
-	return createEmpty(c.Dir, append([]string{partialFile}, names...))
+	return createEmpty(c.Dir, empty)
 }
 
 // FetchEvidence is like [Copy.Fetch], for all evidence.
 func (c *Copy) FetchEvidence(ctx context.Context) error {
-	isEvidence := func(name string) bool { return strings.HasSuffix(name, ".json") }
 	return c.Fetch(ctx, matching(slices.Collect(maps.Keys(c.standIns)), isEvidence)...)
 }
 

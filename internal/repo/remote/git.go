@@ -150,7 +150,7 @@ func (c clone) readTree(ctx context.Context, commit string) (map[string]treeEntr
 	if err != nil {
 		return nil, err
 	}
-	tree := map[string]treeEntry{}
+	tree := make(map[string]treeEntry, strings.Count(text, "\x00"))
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == 0 }) {
 		head, path, _ := strings.Cut(line, "\t")
 		fields := strings.Fields(head) // mode, type and ID

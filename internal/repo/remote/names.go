@@ -54,7 +54,7 @@ func isPrintable(text string) bool {
 // inHiddenDirectory reports whether one of the directories in name begins with a dot.
 func inHiddenDirectory(name string) bool {
 	directories := name[:strings.LastIndexByte(name, '/')+1]
-	return strings.Contains("/"+directories, "/.")
+	return strings.HasPrefix(directories, ".") || strings.Contains(directories, "/.")
 }
 
 // isIndex reports whether name is a file that switches clients to a new state of the
@@ -77,6 +77,11 @@ func digestIn(name string) string {
 	return digest
 }
 
+// isEvidence reports whether name is the evidence that reprosign-verify downloads for one file.
+func isEvidence(name string) bool {
+	return strings.HasPrefix(name, "reprosign/") && digestIn(name) != ""
+}
+
 // isPage reports whether name is one of the web pages that the admins upload, such as the
 // installation page. Unlike other files, a page is not uploaded again just to give it a
 // Cache-Control header.
@@ -85,7 +90,9 @@ func isPage(name string) bool { return name == "index.html" || strings.HasPrefix
 // isPackage reports whether name is a Debian, rpm or pacman package. packageName alone
 // would also match the signature NAME.pkg.tar.sig.
 func isPackage(name string) bool {
-	return packageName.MatchString(name) && !strings.HasSuffix(name, ".sig") && !isPage(name)
+	// The first test is quicker than the pattern, and most files on a host fail it.
+	mayBe := strings.HasSuffix(name, "deb") || strings.HasSuffix(name, ".rpm") || strings.Contains(name, ".pkg.tar")
+	return mayBe && packageName.MatchString(name) && !strings.HasSuffix(name, ".sig") && !isPage(name)
 }
 
 // twinOf returns the twin of the file name: the second name under which a bucket stores it,

@@ -112,6 +112,9 @@ func (c *Copy) compare(names []string) (changed localFiles, deleted []string, _ 
 	c.dropUnchanged(changed)
 
 	gone := maps.Clone(c.record)
+	if c.isPartial {
+		names = slices.AppendSeq(slices.Clip(names), maps.Keys(c.replacedLists(names)))
+	}
 	for _, name := range names {
 		for _, stored := range c.address.withTwin(name) {
 			delete(gone, stored)
@@ -180,11 +183,11 @@ func (c *Copy) checkNoBranchConflict(ctx context.Context, deleted []string) erro
 		return c.record.has(name) && !isDeleted
 	}
 	names := slices.AppendSeq(slices.Collect(maps.Keys(current)), maps.Keys(c.hostFiles))
+	// The blob IDs differ if the file was added, replaced or deleted since the download.
+	names = slices.DeleteFunc(names, func(name string) bool { return current[name] == c.hostFiles[name] })
 	slices.Sort(names)
 	for _, name := range names {
-		// The blob IDs differ if the file was added, replaced or deleted since the
-		// download.
-		if current[name] != c.hostFiles[name] && (isIndex(name) || isPackage(name) && keeps(name)) {
+		if isIndex(name) || isPackage(name) && keeps(name) {
 			return changedf("another job has changed %s in %s", name, c.address)
 		}
 	}

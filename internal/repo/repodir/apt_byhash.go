@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -26,9 +27,9 @@ const keepLists = 24 * time.Hour
 
 const (
 	byHash = "by-hash"
-	// replacedLists is the file in an index's directory that records when each earlier list
+	// ReplacedLists is the file in an index's directory that records when each earlier list
 	// was replaced. An object store does not preserve the lists' modification times.
-	replacedLists = "replaced-lists.json"
+	ReplacedLists = "replaced-lists.json"
 	// sharedLists is a directory beside the indexes. Earlier versions of this package
 	// stored all lists there, and linked to it from each index.
 	sharedLists = "lists"
@@ -59,7 +60,7 @@ func (a apt) prepare(next string) error {
 	}
 	// Once the published index stores its own lists, nothing needs the shared directory any
 	// more.
-	if osfile.Exists(filepath.Join(published, replacedLists)) {
+	if osfile.Exists(filepath.Join(published, ReplacedLists)) {
 		if err := os.RemoveAll(filepath.Join(indexes, sharedLists)); err != nil {
 			return err
 		}
@@ -88,28 +89,34 @@ func storeByDigest(dir string, release *repoindex.Release) error {
 	return nil
 }
 
+// ReadReplacedLists returns when each earlier list in dir, the directory of an index, was replaced.
+// The keys are paths below dir.
+func ReadReplacedLists(dir string) map[string]time.Time {
+	return readTimes(filepath.Join(dir, ReplacedLists))
+}
+
 // keepReplacedLists links lists from publishedDir into nextDir, and records in nextDir when
 // each was replaced. A list without a record in publishedDir counts as replaced now. It
 // skips the lists in inNext, which the next index has itself, and the lists whose retention
-// period has ended.
+// period has ended. A recorded list stays in the record even if publishedDir lacks it, because
+// the copy of a remote leaves these lists out.
 func keepReplacedLists(publishedDir, nextDir string, lists []string, inNext map[string]bool, retention time.Duration) error {
 	now := time.Now()
-	recorded := readTimes(filepath.Join(publishedDir, replacedLists))
 	kept := map[string]time.Time{}
 	for _, name := range lists {
-		since, known := recorded[name]
-		if !known {
-			since = now.UTC()
-		}
-		if inNext[name] || now.Sub(since) > retention {
+		kept[name] = now.UTC()
+	}
+	maps.Copy(kept, ReadReplacedLists(publishedDir))
+	maps.DeleteFunc(kept, func(name string, since time.Time) bool { return inNext[name] || now.Sub(since) > retention })
+	for _, name := range lists {
+		if _, isKept := kept[name]; !isKept {
 			continue
 		}
 		if err := linkOrCopy(filepath.Join(publishedDir, name), filepath.Join(nextDir, name)); err != nil {
 			return err
 		}
-		kept[name] = since
 	}
-	return writeTimes(filepath.Join(nextDir, replacedLists), kept)
+	return writeTimes(filepath.Join(nextDir, ReplacedLists), kept)
 }
 
 // listsByDigest returns the paths below an index of all lists that are stored by their digests. It

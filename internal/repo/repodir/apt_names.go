@@ -42,7 +42,7 @@ var directoryName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_+.~-]{0,127}$`)
 // isComponent reports whether name is valid for a component, and collides with no other
 // entry in an index's directory.
 func isComponent(name string) bool {
-	return directoryName.MatchString(name) && !aptFile.MatchString(name) && name != replacedLists && name != byHash
+	return directoryName.MatchString(name) && !aptFile.MatchString(name) && name != ReplacedLists && name != byHash
 }
 
 // componentsFor returns the components of an index: main, and the additional component that

@@ -49,7 +49,7 @@ func TestPublishPreparesAgainOnlyAfterALongWait(t *testing.T) {
 	t.Parallel()
 	for wait, wantAgain := range map[time.Duration]bool{0: false, time.Hour: true} {
 		r := testkit.Must(Open(t.TempDir(), policy.IndexApt, "stable"))
-		record := filepath.Join(filepath.Dir(testkit.Must(r.Write(time.Now(), 0))), replacedLists)
+		record := filepath.Join(filepath.Dir(testkit.Must(r.Write(time.Now(), 0))), ReplacedLists)
 		testkit.Check(t, r.Keep(nil))
 		r.Prepare()
 		prepared := testkit.Must(os.Open(record)) // While it is open, no other file can get its inode.

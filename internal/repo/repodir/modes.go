@@ -31,7 +31,7 @@ func (r *Repository) RepairModes(warn webfile.Warn) {
 	// databases (the targets in links), the added packages, and the record of replaced lists.
 	stored := webfile.Find(r.dir, indexes, func(base string) bool {
 		isForRPM := rpmList.MatchString(base) || strings.HasPrefix(base, rpm{}.indexName())
-		return aptFile.MatchString(base) || isForRPM || links[base] != "" || added[base] || base == replacedLists
+		return aptFile.MatchString(base) || isForRPM || links[base] != "" || added[base] || base == ReplacedLists
 	})
 	// An interrupted run may have moved some added files already.
 	webfile.Repair(r.dir, slices.Concat(stored, r.change.Added, r.servedPackages(), []string{r.unlistedRecord()}), warn)

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/format/rpmfile/repotest"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -109,7 +108,9 @@ func newPacmanMachine(c *customers, index, architecture string) *machine {
 func newRPMMachine(c *customers, index, architecture string) *machine {
 	w := harness.Workspace{Dir: c.t.TempDir()}
 	keys := slices.Concat(c.certificates[index].Certificate.Armor(), repotest.Certificate().Armor())
-	keys = append(keys, c.certificates["packages of "+evidencetest.Suite].Certificate.Armor()...)
+	for _, certificate := range c.certificatesOf(packageKey) {
+		keys = append(keys, certificate.Armor()...)
+	}
 	w.Write(c.t, "keys.asc", string(keys))
 	w.Write(c.t, "repos/example.repo", fmt.Sprintf("[example]\nname=example\nbaseurl=%s/%s\ngpgkey=file://%s/keys.asc\ngpgcheck=1\nrepo_gpgcheck=1\npkg_gpgcheck=1\n", c.url, index, w.Dir))
 	w.Write(c.t, "zypp.conf", "[main]\narch="+rpmArchitectures[architecture]+"\n")

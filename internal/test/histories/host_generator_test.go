@@ -22,9 +22,10 @@ type hostGenerator struct {
 	hostHistory
 	randomSource
 
-	projects []string
-	released map[string][]release // by project
-	project  string               // of the current event
+	projects   []string
+	released   map[string][]release // by project
+	project    string               // of the current event
+	hasPartner bool
 }
 
 func generateForHost(seed uint64, events int) hostHistory {
@@ -37,7 +38,7 @@ func generateForHost(seed uint64, events int) hostHistory {
 	g.project = "app"
 	g.write("job", g.next(), pick(g, "", "", "--keep=1", "--keep=2"), pick(g, "", "", "", g.stop("--dies", jobActions)))
 	g.write("job", g.next())
-	backUpAt := g.IntN(4 * events)
+	backUpAt := g.IntN(2 * events)
 	restoreAt := min(backUpAt+g.IntN(3), events-1)
 	for i := range events {
 		g.project = pick(g, g.projects...)
@@ -47,9 +48,12 @@ func generateForHost(seed uint64, events int) hostHistory {
 		if g.released[g.project] == nil {
 			g.write("job", g.next())
 		}
-		pick(g, g.release, g.runOldJob, g.refuseFile, g.killJob, g.killJob, g.overlap, g.overlap, g.steal, g.steal, g.rollBack, g.rollBack, g.rollBack)()
+		pick(g, g.release, g.runOldJob, g.changePolicy, g.changePolicy, g.refusePush, g.refuseFile, g.killJob, g.killJob, g.overlap, g.overlap, g.steal, g.steal, g.rollBack, g.rollBack, g.rollBack)()
 		if i == restoreAt && backUpAt < events {
-			g.write("restore-server")
+			g.write("restore-server", pick(g, "", "--idle", "--idle"))
+		}
+		if g.oneIn(4) {
+			g.write("doctor")
 		}
 	}
 	// Whatever has happened, the next release must get through.
@@ -110,6 +114,25 @@ func (g *hostGenerator) refuseFile() {
 		g.write("refuse", fileOf(r))
 	}
 	g.write("job", r)
+}
+
+// refusePush has the host refuse the uploads of one job or rollback.
+func (g *hostGenerator) refusePush() {
+	command := g.rollback()
+	if g.oneIn(2) {
+		command = fmt.Sprint("job ", g.next())
+	}
+	g.write(command, "--refused="+string(pick(g, newFiles, upload, upload, upload)))
+}
+
+// changePolicy replaces a key, or lets the partner join.
+func (g *hostGenerator) changePolicy() {
+	if !g.hasPartner && g.oneIn(3) {
+		g.hasPartner = true
+		g.write("partner")
+		return
+	}
+	g.write("new-key", "--of="+pick(g, aptIndex, rpmIndex, "packages", "packages", "publisher", "admin"))
 }
 
 func (g *hostGenerator) killJob() {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/repo/served"
 	"github.com/reprosign/reprosign/internal/test/harness"
 )
 
@@ -14,7 +15,7 @@ import (
 const maxHints = 4
 
 // runToCompletion runs c. If c fails although it should be possible, runToCompletion
-// follows the hints that c printed and repeats it until it has had its effect.
+// follows the first hint that c printed, and repeats it until it has had its effect.
 func (p *player) runToCompletion(c *command, s step) {
 	isFirstTry := !slices.Contains(p.oracle.intents, c.intent)
 	result := p.advance(c, s)
@@ -39,7 +40,7 @@ func (p *player) runToCompletion(c *command, s step) {
 		p.t.Fatalf("the command has no effect after %d hints", maxHints)
 	}
 	p.hintsLeft--
-	p.followHints(c, result.output)
+	p.followFirstHint(c, result.output)
 }
 
 // hasDeclined reports whether a rollback has found nothing to do, and has advised how to name the bad release.
@@ -79,39 +80,91 @@ func (p *player) canPublish(r release) bool {
 
 var advisedCommand = regexp.MustCompile("(?m)^hint: .*`reprosign ([^`]+)`")
 
-// followHints runs the commands that the failed command advised in output, and then repeats
-// the failed command unless an advised command replaces it. Like a person, it skips advice
-// that would take a good release away from clients.
-func (p *player) followHints(failed *command, output string) {
-	o := p.oracle
-	var advised []*command
+// followFirstHint follows the first hint in output whose condition holds, and then repeats the
+// failed command, unless the advised command has replaced it.
+func (p *player) followFirstHint(failed *command, output string) {
+	for _, match := range hintLine.FindAllStringSubmatch(output, -1) {
+		if !p.holds(match[1], failed, output) {
+			continue
+		}
+		if isReplaced := p.follow(match[1], failed, output); !isReplaced {
+			p.runToCompletion(failed.again(), step{})
+		}
+		return
+	}
+	p.t.Fatal("the command has printed no hint that applies")
+}
+
+// Parts of the hints that a person understands without a command.
+const (
+	hintOfDeadJob      = "if a job of yours has died"
+	hintOfLostVersions = "submit them again"
+	hintOfEmptyHost    = "#restore-a-lost-repository"
+)
+
+var (
+	hintLine      = regexp.MustCompile(`(?m)^hint: (.*)`)
+	quotedCommand = regexp.MustCompile("`reprosign ([^`]+)`")
+	condition     = regexp.MustCompile(`^(if|to withdraw) |probably`)
+	lostReleases  = regexp.MustCompile(`submit (.*) again, or repeat the job`)
+)
+
+// holds reports whether a person finds that the condition of hint is true. A condition asks
+// whether a release is bad, or about a mistake that no history has, such as a wrong address.
+func (p *player) holds(hint string, failed *command, output string) bool {
+	switch match := quotedCommand.FindStringSubmatch(hint); {
+	case strings.Contains(hint, hintOfDeadJob):
+		return len(p.findDeadJobs(failed, output)) > 0
+	case !condition.MatchString(hint):
+		return true
+	case match == nil:
+		return false
+	default:
+		return !p.isHarmful(p.parseAdvice(match[1], failed.intent))
+	}
+}
+
+// isHarmful reports whether c would take a good release away from clients.
+func (p *player) isHarmful(c *command) bool {
+	return slices.ContainsFunc(c.intent.bad, func(r release) bool { return p.oracle.isGood(r) && slices.Contains(p.oracle.delivered, r) })
+}
+
+// findDeadJobs returns the releases of unfinished jobs that the hints in output offer to roll back.
+func (p *player) findDeadJobs(failed *command, output string) (died []release) {
 	for _, match := range advisedCommand.FindAllStringSubmatch(output, -1) {
-		if strings.Contains(match[0], "if the signer refuses these files") {
-			continue // The test has already resubmitted the lost releases.
-		}
-		c := p.parseAdvice(match[1], failed.intent)
-		isHarmful := func(r release) bool { return o.isGood(r) && slices.Contains(o.delivered, r) }
-		if !slices.ContainsFunc(c.intent.bad, isHarmful) {
-			advised = append(advised, c)
-		}
+		died = append(died, filter(p.parseAdvice(match[1], failed.intent).intent.bad, p.isUnfinished)...)
 	}
-	if strings.Contains(output, "#restore-a-lost-repository") {
-		advised = append(advised, p.parseAdvice(adviceForEmptyHost(failed.args), failed.intent))
+	return died
+}
+
+// follow does what hint says. It reports whether that includes the work of the failed command.
+func (p *player) follow(hint string, failed *command, output string) (isReplaced bool) {
+	if match := lostReleases.FindStringSubmatch(hint); match != nil {
+		p.submitIfLost(filter(p.lost, func(r release) bool {
+			return strings.Contains(match[1], r.source+" "+debVersion(r.version))
+		})...)
 	}
-	if advised == nil {
-		p.t.Fatal("the command has printed no command that helps")
+	var c *command
+	switch match := quotedCommand.FindStringSubmatch(hint); {
+	case strings.Contains(hint, hintOfDeadJob):
+		c = p.newJob(step{release: p.findDeadJobs(failed, output)[0]})
+	case strings.Contains(hint, hintOfLostVersions):
+		p.submitIfLost(filter(p.lost, func(r release) bool {
+			return strings.Contains(output, debName(fileOf(r))) || strings.Contains(output, r.source+"-"+rpmVersion(r.version))
+		})...)
+		return false
+	case strings.Contains(hint, hintOfEmptyHost):
+		c = p.parseAdvice(adviceForEmptyHost(failed.args), failed.intent)
+	case match != nil:
+		c = p.parseAdvice(match[1], failed.intent)
+	default:
+		p.t.Fatalf("the first hint names no step: %s", hint)
 	}
-	for _, c := range advised {
-		if c.args[0] == failed.args[0] && c.intent.includes(failed.intent) {
-			p.runToCompletion(c, step{})
-			return
-		}
-		if died := filter(c.intent.bad, p.isUnfinished); len(died) > 0 && strings.Contains(output, "run that job again") {
-			c = p.newJob(step{release: died[0]})
-		}
-		p.runToCompletion(c, step{})
+	if p.isHarmful(c) {
+		p.t.Fatalf("the first hint withdraws a good release: %s", hint)
 	}
-	p.runToCompletion(failed.again(), step{})
+	p.runToCompletion(c, step{})
+	return failed.args != nil && c.args[0] == failed.args[0] && c.intent.includes(failed.intent)
 }
 
 // adviceForEmptyHost returns the command line that the manual gives for a host that is the
@@ -128,17 +181,22 @@ func adviceForEmptyHost(failed []string) string {
 func (p *player) isUnfinished(r release) bool { return p.oracle.isHonest(r) && p.canPublish(r) }
 
 // parseAdvice splits an advised command line as a shell does, and derives its intent. An
-// advised publish command inherits the release and --keep of the failed command.
+// advised publish command with files inherits the release and --keep of the failed command.
 func (p *player) parseAdvice(line string, failed *intent) *command {
 	printed := harness.Succeed(p.t, p.dir, nil, "sh", "-c", `printf '%s\n' `+line)
 	args := strings.Split(strings.TrimSpace(printed), "\n")
+	if at := slices.Index(args, served.Placeholder); at >= 0 {
+		args[at] = p.address
+	}
 	i := &intent{isAdvised: true}
 	if at := slices.Index(args, "--index"); at >= 0 {
 		i.index = args[at+1]
 	}
 	if args[0] == "publish" {
-		i.publishes = failed.publishes
-		i.keep = failed.keep
+		if slices.ContainsFunc(args, func(arg string) bool { return strings.HasSuffix(arg, ".deb") || strings.HasSuffix(arg, ".rpm") }) {
+			i.publishes = failed.publishes
+			i.keep = failed.keep
+		}
 		return &command{args: args, intent: i}
 	}
 	for _, r := range p.submitted {

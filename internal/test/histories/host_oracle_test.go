@@ -35,6 +35,9 @@ func (i *intent) takesOut(r release) bool {
 //  5. After a successful command, apt and dnf get the same releases, and the command has had its effect.
 //  6. The admins' keys withdraw only bad releases, and a rollback goes no further back than it must.
 //
+// [player.judgeDoctor] and [player.followFirstHint] add that doctor notices an index that has not arrived, and
+// that the first hint of a refusal leads out.
+//
 // A bucket has no atomic update, so two faults may last there until the next successful command. dnf gets a
 // signature that does not match if an upload stops between repomd.xml.asc and repomd.xml. And a command that has
 // begun its upload before another command may overwrite that command's index, and then die.
@@ -208,6 +211,9 @@ func (o *hostOracle) judgeEffect(i *intent, index string) error {
 	}
 	if concerns(i.publishes) && i.keep > 0 && x.keep != i.keep {
 		return fmt.Errorf("it keeps %d versions", x.keep)
+	}
+	if concerns(i.publishes) && x.hasOldKey {
+		return errors.New("it has the signature of a retired key")
 	}
 	if slices.ContainsFunc(x.listed, i.takesOut) {
 		return errors.New("the rollback has left a release that it was to take out")

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/test/testkit"
@@ -52,6 +53,7 @@ type player struct {
 	held     []*command
 	tearing  *command // the last command that has stopped during its upload to a bucket
 	isRandom bool
+	thiefs   []attest.Digest // the requests of the indexes that the thief has had signed
 
 	mayBlock   bool // something has happened that may block jobs until somebody follows a hint
 	hasStopped bool // a command has died or was held
@@ -110,7 +112,16 @@ func (p *player) take(s step) {
 		p.atBackup.releases = len(p.submitted)
 		p.atBackup.intents = len(p.oracle.intents)
 	case "restore-server":
-		p.restoreAsInManual()
+		p.restoreServer()
+		if !s.has("--idle") {
+			p.catchUpAsInManual()
+		}
+	case "new-key":
+		p.replaceKey(s.value("--of"))
+	case "partner":
+		p.addPartner()
+	case "doctor":
+		p.followDoctor()
 	case "want":
 		for _, index := range indexesOf(s.release) {
 			if got := p.oracle.served[index].offer(s.release.source); got != s.release {
@@ -187,23 +198,25 @@ func (p *player) advance(c *command, s step) *outcome {
 	if result != nil && !hasSucceeded && !isResumed && statements != statementsBefore {
 		p.t.Fatalf("the command has failed, but has added %d statements to the log", statements-statementsBefore)
 	}
-	if hasSucceeded && !p.hasDeclined(c) {
+	isComplete := hasSucceeded && !p.hasDeclined(c)
+	if isComplete {
 		testkit.Check(p.t, o.judgeSuccess(c.intent, before, result.output))
 	}
+	p.judgeDoctor(isComplete && c.args[0] == "publish" && c.intent.index == "")
 	return result
 }
 
 // runUntilStop is [player.advance] without the judgement.
 func (p *player) runUntilStop(c *command, s step) *outcome {
-	stopAt := parseMoment(cmp.Or(s.value("--dies"), s.value("--held")))
+	stopAt := s.moment()
 	if c.process == nil {
 		p.oracle.intents = append(p.oracle.intents, c.intent)
-		c.process = p.start(c.args, stopAt)
+		c.process = p.start(c.args, s)
 	} else {
 		p.running.Store(c.process)
 		c.process.resume(stopAt)
 	}
-	if isStopped := c.process.wait(); !isStopped {
+	if isStopped := c.process.wait(); !isStopped && !c.process.isRefused {
 		result := &c.process.result
 		p.t.Logf("status %d:\n%s", result.status, result.output)
 		if stopAt.action != "" && !p.isRandom {
@@ -220,28 +233,46 @@ func (p *player) runUntilStop(c *command, s step) *outcome {
 	}
 	c.process.kill()
 	<-c.process.ended
-	p.t.Logf("killed before %v:\n%s", stopAt, c.process.result.output)
+	p.t.Logf("stopped before %v:\n%s", stopAt, c.process.result.output)
+	if c.process.isRefused && c.process.result.status == failure.OK {
+		p.t.Fatal("the command has succeeded, although the host has refused its upload")
+	}
 	return nil
 }
 
-func (p *player) start(args []string, stopAt moment) *process {
+func (p *player) start(args []string, s step) *process {
 	p.t.Logf("$ reprosign %s", words.Shell(args...))
-	started := newProcess(p.t, stopAt)
+	started := newProcess(p.t, s)
 	p.running.Store(started)
 	started.start(p.t, p.program, p.URL, args)
 	return started
 }
 
-// restoreAsInManual restores the server, submits the lost releases again, and repeats the lost rollbacks.
-// It also repeats a job that has left half an upload in a bucket.
-func (p *player) restoreAsInManual() {
+func (p *player) replaceKey(owner string) {
+	switch owner {
+	case "publisher":
+		p.replacePublisher()
+	case "admin":
+		p.replaceAdmin()
+	case "packages":
+		p.replaceCertificate(packageKey)
+	default:
+		p.replaceCertificate(owner)
+	}
+}
+
+// restoreServer restores the server, and notes the releases that can be submitted again.
+func (p *player) restoreServer() {
 	p.restore()
 	p.mayBlock = true
-	for _, r := range p.submitted[p.atBackup.releases:] {
-		if !p.oracle.isWithdrawn(r) {
-			p.submit(r)
-		}
-	}
+	p.lost = filter(p.submitted[p.atBackup.releases:], func(r release) bool { return !p.oracle.isWithdrawn(r) })
+	p.judgeDoctor(false)
+}
+
+// catchUpAsInManual submits the lost releases again, and repeats the lost rollbacks. It also
+// repeats a job that has left half an upload in a bucket.
+func (p *player) catchUpAsInManual() {
+	p.submitIfLost(p.lost...)
 	if p.oracle.isTorn && p.tearing.args[0] == "publish" {
 		p.runToCompletion(p.tearing.again(), step{})
 	}

@@ -37,13 +37,17 @@ type process struct {
 	mu     sync.Mutex // is locked while the command is held, so that all its actions wait
 	stopAt moment
 	counts map[action]int
+	// isRefusal means that the command goes on at stopAt, and that the host refuses its writes
+	// from then on. isRefused is set at that moment.
+	isRefusal, isRefused bool
 }
 
-func newProcess(t *testing.T, stopAt moment) *process {
+// newProcess returns a process that stops as the flags of s say.
+func newProcess(t *testing.T, s step) *process {
 	t.Helper()
 	p := &process{
 		stopped: make(chan struct{}), resumed: make(chan struct{}), ended: make(chan struct{}),
-		stopAt: stopAt, counts: map[action]int{},
+		stopAt: s.moment(), isRefusal: s.value("--refused") != "", counts: map[action]int{},
 	}
 	p.ctx, p.kill = context.WithCancel(t.Context())
 	return p
@@ -79,7 +83,7 @@ func (p *process) resume(next moment) {
 }
 
 // mayDo counts the action a, and blocks if the command is to pause before it. It returns
-// false if the command has been killed.
+// false if the command has been killed, or if the host refuses the action.
 func (p *process) mayDo(a action) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +94,12 @@ func (p *process) mayDo(a action) bool {
 		a = readBack
 	}
 	p.counts[a]++
-	if p.stopAt != (moment{a, p.counts[a]}) {
+	hasReached := p.stopAt == moment{a, p.counts[a]}
+	p.isRefused = p.isRefused || hasReached && p.isRefusal
+	if p.isRefused && (a == newFiles || a == upload) {
+		return false
+	}
+	if !hasReached {
 		return p.ctx.Err() == nil
 	}
 	select {

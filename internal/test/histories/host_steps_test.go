@@ -19,10 +19,15 @@ import (
 //	thief [NAME=VERSION]         CI's secret publishes in a private copy; takes --remove=FILE, --empty,
 //	                             --keep=N, --label and --index=NAME
 //	thief-withdraw NAME=VERSION  CI's secret withdraws a release
-//	back-up, restore-server      the server goes back to a snapshot, and the admins follow the manual
+//	back-up, restore-server      the server goes back to a snapshot, and the admins follow the manual;
+//	                             with --idle, they do nothing until a hint tells them to
+//	new-key --of=OWNER           the key of apt, rpm, packages, publisher or admin is replaced
+//	partner                      another operator joins, and must agree to later releases
+//	doctor                       the admins follow the advice of doctor on the host
 //	want NAME=VERSION            apt and dnf install this release
 //
-// job, rollback and resume take --dies=MOMENT or --held=MOMENT. In a named history, the command must reach that
+// job, rollback and resume take --dies=MOMENT or --held=MOMENT. With --refused=MOMENT, the host
+// refuses that write and all later ones of the command. In a named history, the command must reach its
 // moment, and the thief must get its signatures. Otherwise the history would silently test something else.
 type hostHistory struct {
 	kind   hostKind
@@ -76,8 +81,9 @@ type moment struct {
 	number int
 }
 
-func parseMoment(text string) moment {
-	name, number, _ := strings.Cut(text, ":")
+// moment returns when the command of s is disturbed. Its action is empty if that never happens.
+func (s step) moment() moment {
+	name, number, _ := strings.Cut(cmp.Or(s.value("--dies"), s.value("--held"), s.value("--refused")), ":")
 	return moment{action(name), testkit.Must(strconv.Atoi(cmp.Or(number, "1")))}
 }
 

@@ -90,10 +90,12 @@ type view map[string]servedIndex
 // servedIndex is an index as clients get it. It is the zero value while the host lacks the
 // index.
 type servedIndex struct {
-	listed []release
-	keep   int
-	fields string // of the Release file, except those that change with each index
-	damage error  // a defect that makes clients fail
+	listed    []release
+	keep      int
+	fields    string        // of the Release file, except those that change with each index
+	sha256    attest.Digest // of Release or repomd.xml
+	hasOldKey bool          // a retired key has signed it
+	damage    error         // a defect that makes clients fail
 }
 
 // offer returns the release of a project that clients install, or the zero value.
@@ -136,8 +138,13 @@ func (h *host) readApt(root string) servedIndex {
 		return filepath.Join(dir, filepath.Dir(list.Name), "by-hash", "SHA256", list.SHA256.String())
 	})
 	x.fields = changingLines.ReplaceAllString(string(text), "")
-	if _, err := openpgp.VerifyText(h.certificates[aptIndex].Certificate, signature, text); err != nil {
-		x.damage = errors.Join(x.damage, err)
+	key := slices.IndexFunc(h.certificatesOf(aptIndex), func(c *openpgp.Certificate) bool {
+		_, err := openpgp.VerifyText(c, signature, text)
+		return err == nil
+	})
+	x.hasOldKey = key > 0
+	if key < 0 {
+		x.damage = errors.Join(x.damage, errors.New("InRelease has no valid signature"))
 	}
 	return x
 }
@@ -150,8 +157,12 @@ func (h *host) readRPM(root string) servedIndex {
 	}
 	x := h.readListing(root, rpmIndex, repomd, func(list repoindex.File) string { return filepath.Join(dir, list.Name) })
 	signature := testkit.Must(openpgp.Dearmor(testkit.Must(os.ReadFile(filepath.Join(dir, "repomd.xml.asc")))))
-	_, err = openpgp.Verify(h.certificates[rpmIndex].Certificate, signature, bytes.NewReader(repomd))
-	if err != nil && x.damage == nil { // The oracle may excuse errSignature, so it must hide no other damage.
+	key := slices.IndexFunc(h.certificatesOf(rpmIndex), func(c *openpgp.Certificate) bool {
+		_, err := openpgp.Verify(c, signature, bytes.NewReader(repomd))
+		return err == nil
+	})
+	x.hasOldKey = key > 0
+	if key < 0 && x.damage == nil { // The oracle may excuse errSignature, so it must hide no other damage.
 		x.damage = errSignature
 	}
 	return x
@@ -161,7 +172,7 @@ func (h *host) readRPM(root string) servedIndex {
 func (h *host) readListing(root, index string, content []byte, pathOf func(repoindex.File) string) servedIndex {
 	packages := h.formats[index]
 	parsed := testkit.Must(indexfile.Parse(testkit.Must(indexformat.Lookup(packages.format.name)), content))
-	x := servedIndex{keep: testkit.Must(strconv.Atoi(cmp.Or(parsed.Keep, "1")))}
+	x := servedIndex{sha256: attest.SHA256(content), keep: testkit.Must(strconv.Atoi(cmp.Or(parsed.Keep, "1")))}
 	open := func(list repoindex.File) (io.ReadCloser, error) {
 		content, err := os.ReadFile(pathOf(list))
 		if err != nil {
@@ -184,11 +195,11 @@ func (h *host) readListing(root, index string, content []byte, pathOf func(repoi
 	return x
 }
 
-// findStandIns returns the empty package files on the host, whether or not an index lists them.
+// findStandIns returns the empty packages, lists and evidence on the host, whether or not an index
+// refers to them.
 func (h *host) findStandIns() (paths []string) {
 	testkit.Check(h.t, filepath.Walk(h.path(repositoryDir), func(path string, info fs.FileInfo, err error) error {
-		isPackage := strings.HasSuffix(path, ".deb") || strings.HasSuffix(path, ".rpm")
-		if err == nil && isPackage && info.Size() == 0 {
+		if err == nil && slices.Contains([]string{".deb", ".rpm", ".json", ".gz"}, filepath.Ext(path)) && info.Size() == 0 {
 			paths = append(paths, path)
 		}
 		return err

@@ -44,9 +44,13 @@ func (p *player) publishAsThief(s step) {
 			args = append(args, "--field=Label="+thiefsLabel)
 		}
 		testkit.Check(p.t, os.MkdirAll(dir, 0o755))
-		thief := p.start(args, moment{})
+		before := p.lastSigned(index).Request
+		thief := p.start(args, step{})
 		thief.wait()
 		p.t.Logf("status %d:\n%s", thief.result.status, thief.result.output)
+		if last := p.lastSigned(index); last.Request != before {
+			p.thiefs = append(p.thiefs, last.Request)
+		}
 		if thief.result.status != failure.OK && !p.isRandom {
 			p.t.Fatal("the thief has failed")
 		}

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -23,6 +23,7 @@ type vendor struct {
 
 	formats   map[string]*packages // by index
 	submitted []release            // in the order of their first submission
+	lost      []release            // by a restore, and not submitted again
 	ids       map[release]attest.Digest
 }
 
@@ -32,6 +33,9 @@ func newVendor(t *testing.T) *vendor {
 	rpms := newPackages(t, settings{format: dnf, fromGit: true})
 	return &vendor{server: s, formats: map[string]*packages{aptIndex: s.packages, rpmIndex: rpms}, ids: map[release]attest.Digest{}}
 }
+
+// packageKey is the holder of the certificate that signs rpms.
+const packageKey = "packages of " + evidencetest.Suite
 
 func addAptAndRPM(p *policy.Policy, certify func(holder string) string) {
 	suite := &p.Suites[0]
@@ -44,23 +48,33 @@ func addAptAndRPM(p *policy.Policy, certify func(holder string) string) {
 		{Name: rpmIndex, Format: dnf.name, Publishers: publishers, Rule: attest.IndexAll, KeepExempted: true},
 	}
 	suite.Certificates = []policy.Certificate{
-		{Fingerprint: certify("packages of " + suite.Name), Use: policy.UseArtifacts},
+		{Fingerprint: certify(packageKey), Use: policy.UseArtifacts},
 		{Fingerprint: certify(aptIndex), Use: policy.UseIndex, Index: aptIndex},
 		{Fingerprint: certify(rpmIndex), Use: policy.UseIndex, Index: rpmIndex},
 	}
-	slices.SortFunc(suite.Certificates, func(a, b policy.Certificate) int { return strings.Compare(a.Fingerprint, b.Fingerprint) })
+	sortCertificates(suite.Certificates)
 }
 
-// build returns the paths of a release's packages. It submits the release, unless that was done before.
+// build returns the paths of a release's packages. It submits the release, unless the server has it.
 func (v *vendor) build(r release) (paths []string) {
 	if !slices.Contains(v.submitted, r) {
 		v.submitted = append(v.submitted, r)
 		v.submit(r)
 	}
+	v.submitIfLost(r)
 	for _, index := range indexesOf(r) {
 		paths = append(paths, v.formats[index].store(fileOf(r))...)
 	}
 	return paths
+}
+
+func (v *vendor) submitIfLost(releases ...release) {
+	for _, r := range releases {
+		if slices.Contains(v.lost, r) {
+			v.lost = filter(v.lost, func(other release) bool { return other != r })
+			v.submit(r)
+		}
+	}
 }
 
 // submit submits r, casts all votes, waits until it is signed, and uploads its packages.

@@ -29,7 +29,7 @@ func TestLongTheJobOfALostReleaseKeepsTheServedRPM(t *testing.T) {
 			p := &player{host: newHost(newVendor(t), c.kind)}
 			p.program = p.runInProcess
 			runJob := func(r release) {
-				job := p.start(slices.Concat([]string{"publish"}, c.flags, []string{p.address}, p.build(r)), moment{})
+				job := p.start(slices.Concat([]string{"publish"}, c.flags, []string{p.address}, p.build(r)), step{})
 				job.wait()
 				if job.result.status != failure.OK {
 					t.Fatalf("the job has ended with status %d:\n%s", job.result.status, job.result.output)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -43,6 +44,35 @@ func (s *server) replaceAdmin() {
 func (s *server) replacePublisher() {
 	s.Publisher = s.writeKey(publisherKey, fmt.Sprint("successor-", len(s.policies)), s.Publisher.Name())
 	s.changePolicy(func(p *policy.Policy) { p.Publishers[0].Key = s.Publisher.VerifierKey })
+}
+
+// replaceCertificate has the signer use a new OpenPGP key in place of that of holder.
+func (s *server) replaceCertificate(holder string) {
+	old := s.certificates[holder].Certificate.Fingerprint()
+	fingerprint := s.certify(holder)
+	s.changePolicy(func(p *policy.Policy) {
+		certificates := p.Suites[0].Certificates
+		certificates[slices.IndexFunc(certificates, func(c policy.Certificate) bool { return c.Fingerprint == old })].Fingerprint = fingerprint
+		sortCertificates(certificates)
+	})
+	s.stop()
+	s.start()
+}
+
+func sortCertificates(certificates []policy.Certificate) {
+	slices.SortFunc(certificates, func(a, b policy.Certificate) int { return strings.Compare(a.Fingerprint, b.Fingerprint) })
+}
+
+// addPartner adds a rebuilder of another operator, whose vote each later release needs.
+func (s *server) addPartner() {
+	name := s.partner.Key.Name()
+	s.changePolicy(func(p *policy.Policy) {
+		p.Rebuilders = append(p.Rebuilders, s.partner)
+		p.Suites[0].Rebuilders = append(p.Suites[0].Rebuilders, name)
+		p.Suites[0].Threshold++
+	})
+	s.Rebuilders = append(s.Rebuilders, s.partnerKey())
+	s.Agents[name] = s.Connect(s.t, bus.Identity{Role: bus.RoleRebuilder, Name: name})
 }
 
 func (s *server) declareTheft() {

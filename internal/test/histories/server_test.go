@@ -48,7 +48,9 @@ type server struct {
 	*harness.Installation
 
 	policies     []*attest.Envelope
-	certificates map[string]signer.Certificate // by their holders
+	certificates map[string]signer.Certificate     // by their holders
+	retired      map[string][]*openpgp.Certificate // the earlier certificates of each holder
+	partner      policy.Rebuilder                  // may connect to the bus, but is not in the first policy
 	beforeSign   atomic.Pointer[func()]
 	logCopy      *ledger.Ledger
 	stops        []func()
@@ -76,6 +78,7 @@ func newServer(t *testing.T, with settings, addIndexes func(p *policy.Policy, ce
 		packages:     newPackages(t, with),
 		Installation: &harness.Installation{Dir: t.TempDir(), DSN: postgrestest.Database(t, harness.Migrate), Agents: map[string]*bus.Conn{}},
 		certificates: map[string]signer.Certificate{},
+		retired:      map[string][]*openpgp.Certificate{},
 	}
 	s.World = evidencetest.New(t, evidencetest.Options{Rebuilders: 2, Epoch: evidencetest.Recently(time.Now()), Change: func(p *policy.Policy) {
 		s.enrolParties(p)
@@ -86,7 +89,14 @@ func newServer(t *testing.T, with settings, addIndexes func(p *policy.Policy, ce
 	s.writeKey(secondAdmin, "admin", s.Admins[1].Name())
 	s.writeKey(publisherKey, "publisher", s.Publisher.Name())
 
-	s.StartBus(t, &s.Policy)
+	s.partner = s.Policy.Rebuilders[0]
+	s.partner.Key = s.partnerKey().VerifierKey
+	s.partner.Operator = "partner"
+	s.partner.NATS = s.Enrol(t, bus.RoleRebuilder, s.partner.Key.Name())
+	parties := s.Policy
+	parties.Rebuilders = append(slices.Clip(parties.Rebuilders), s.partner)
+
+	s.StartBus(t, &parties)
 	s.PublisherConn = s.Connect(t, bus.Identity{Role: bus.RolePublisher, Name: s.Publisher.Name()})
 	for _, key := range s.Rebuilders {
 		s.Agents[key.Name()] = s.Connect(t, bus.Identity{Role: bus.RoleRebuilder, Name: key.Name()})
@@ -104,12 +114,25 @@ func (s *server) enrolParties(p *policy.Policy) {
 	}
 }
 
+func (s *server) partnerKey() attest.SigningKey {
+	return evidencetest.Ed25519Key(s.t, "rebuilder", "rebuilder-3")
+}
+
+// certify gives holder a new certificate, and retires any earlier one.
 func (s *server) certify(holder string) (fingerprint string) {
-	device := &harness.Device{Private: evidencetest.Ed25519(holder)}
+	if old, exists := s.certificates[holder]; exists {
+		s.retired[holder] = append(s.retired[holder], old.Certificate)
+	}
+	device := &harness.Device{Private: evidencetest.Ed25519(fmt.Sprint(holder, len(s.retired[holder])))}
 	draft := openpgp.NewCertificate{UserID: holder, Created: time.Now().Add(-time.Hour).Truncate(time.Second), Lifetime: 10_000 * time.Hour}
 	certificate := testkit.Must(openpgp.Certify(draft, device.Private))
 	s.certificates[holder] = signer.Certificate{Certificate: certificate, Key: watchedKey{device, &s.beforeSign}}
 	return certificate.Fingerprint()
+}
+
+// certificatesOf returns all certificates that holder has had, beginning with the current one.
+func (s *server) certificatesOf(holder string) []*openpgp.Certificate {
+	return append([]*openpgp.Certificate{s.certificates[holder].Certificate}, s.retired[holder]...)
 }
 
 // path returns a path in the directory in which the commands run.

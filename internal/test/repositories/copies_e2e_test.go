@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
@@ -257,4 +258,22 @@ func TestE2EPublishKeepsTheFieldsOfTheReleaseFile(t *testing.T) {
 	p.dir = copyOf(t, p.dir, servedOnly+`; sed -i 's/^Components: main/& contrib/' "$1"/dists/stable/Release`)
 	err := set()
 	harness.Expect(t, fmt.Sprint(err, failure.Advice(err)), "was not created by this program", "let its hook sign")
+}
+
+func TestE2EPacmanToolsContinueACopyWithoutLinks(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"publish", "hook"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			k := newKeyChange(t, policy.IndexPacman)
+			w := &harness.Workspace{Dir: t.TempDir(), Environ: append(os.Environ(), "LC_ALL=C")}
+			pacmanTools[name](t, k, w, k.signedPackage(t, w, "a", "1-1"))
+			k.dir = copyOf(t, k.dir, followLinks)
+			pacmanTools[name](t, k, w, k.signedPackage(t, w, "b", "2-1"))
+			k.dir = copyOf(t, k.dir, servedOnly)
+			pacmanTools[name](t, k, w)
+			wantListed(t, filepath.Join(k.dir, "main.db"), "a 1-1", "b 2-1")
+			wantPacman(t, k.dir, "a", k.IndexCertificate, k.Certificate)
+		})
+	}
 }

@@ -4,43 +4,36 @@ package repositories_test
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 )
 
-// Two vendors list five versions of one product on a branch. One has published 10 releases, and
-// the other 100, each by itself and all on the same day. The target is that a command needs at
-// most 1.25 times as much CPU time for the second vendor.
+// Two vendors list five versions of one product on a branch. One has had 10 releases, and the
+// other 100, all on the same day, so that no list or evidence has expired. The target is that a
+// command needs at most 1.25 times as much CPU time for the second vendor.
 func TestBenchCommandsAfterManyReleases(t *testing.T) {
-	const rounds = 5
+	for _, perJob := range []int{5, 1} {
+		t.Run(fmt.Sprint(perJob, " releases in each job"), func(t *testing.T) { benchGrowth(t, perJob) })
+	}
+}
+
+func benchGrowth(t *testing.T, perJob int) {
+	const rounds = 9
 	young, old := newBranchVendor(t), newBranchVendor(t)
 	next := map[branchVendor]int{young: 10, old: 100}
 	for v, releases := range next {
-		for i := range releases {
-			version := fmt.Sprint("1.", i)
-			v.release(version)
-			v.cpuTime(failure.OK, job(version)+" --keep 5")
-		}
-	}
-	if os.Getenv("HOLD") != "" {
-		for v, n := range next {
-			for i := range 40 {
-				v.release(fmt.Sprint("2.", i))
+		for first := 0; first < releases; first += perJob {
+			line := `reprosign publish --remote "$REMOTE" --prune 7d`
+			for i := range perJob {
+				version := fmt.Sprint("1.", first+i)
+				v.release(version)
+				line += " " + version + "/*"
 			}
-			s := "cd " + v.Workspace.Dir + "\n"
-			for _, e := range v.Environ {
-				if strings.HasPrefix(e, "RE") {
-					s += "export '" + e + "'\n"
-				}
-			}
-			os.WriteFile(fmt.Sprint("/var/tmp/s/hold", n), []byte(s), 0o600)
+			v.cpuTime(failure.OK, line)
 		}
-		time.Sleep(time.Hour)
 	}
 
 	for _, command := range []struct {
@@ -49,10 +42,11 @@ func TestBenchCommandsAfterManyReleases(t *testing.T) {
 		line   func(v branchVendor) string
 	}{
 		{"trust export", failure.OK, func(branchVendor) string {
-			return `reprosign trust export --dir trust --url https://packages.example.org --remote "$REMOTE"`
+			return `reprosign trust export --dir trust --url https://packages.example.org ` +
+				`--certificate certificate.asc --certificate packages.asc --remote "$REMOTE"`
 		}},
 		// The command shows its plan, and ends because no admin signs.
-		{"rollback", failure.Usage, func(branchVendor) string { return `reprosign rollback hello --remote "$REMOTE"` }},
+		{"rollback", failure.Denied, func(branchVendor) string { return `reprosign rollback hello --remote "$REMOTE"` }},
 		{"publish", failure.OK, func(v branchVendor) string {
 			version := fmt.Sprint("1.", next[v])
 			next[v]++

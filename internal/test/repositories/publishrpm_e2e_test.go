@@ -158,3 +158,26 @@ func TestE2ERollingBackTheFirstKeyringPackageWarnsOfThePageAndAdvisesNoRemoval(t
 	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins+" 2>printed && ! grep 'remove it' printed && cat printed",
 		"hello-keyring has no earlier version, so the installation page's lines fail")
 }
+
+func TestE2EARollbackTakesTheSameReleaseFromBothIndexesEvenIfTheyDiffer(t *testing.T) {
+	t.Parallel()
+	v := newMixedVendor(t, attest.IndexAll)
+	for _, version := range []string{"1.0", "2.0", "3.0"} {
+		v.release(version)
+		v.shell(failure.OK, "reprosign publish www "+version+"/*")
+	}
+	v.release("4.0")
+	v.shell(failure.OK, "reprosign publish www 4.0/*.rpm")
+	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins, "www now offers hello 3.0-1")
+	v.shell(failure.OK, "reprosign rollback hello=4.0 --dir www"+bothAdmins, "index rpm of suite stable offers hello 3.0-1")
+	// No index lists this version any more, but neither may go back to it.
+	v.shell(failure.OK, "reprosign rollback hello=2.0 --dir www"+bothAdmins)
+	v.shell(failure.OK, "reprosign withdraw 3.0/hello_3.0_amd64.deb --as admin --key alice.pem --reason malware --yes")
+	v.shell(failure.Refused, "reprosign publish www", "hello_3.0_amd64.deb: it was withdrawn", "hello-3.0-1.x86_64.rpm: it was withdrawn")
+	v.shell(failure.OK, "reprosign rollback hello=3.0 --dir www"+bothAdmins, "www now offers hello 1.0\n")
+	v.shell(failure.Refused, "reprosign publish www 3.0/*.rpm", "it was withdrawn", "leave out the files")
+	v.release("5.0")
+	v.shell(failure.OK, "reprosign publish www 5.0/*.deb")
+	v.shell(failure.OK, "reprosign rollback hello --dir www"+bothAdmins, "takes hello from 5.0 to 1.0")
+	v.wantFromDnf("1.0")
+}

@@ -3,6 +3,7 @@
 package repositories_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -51,4 +52,41 @@ func TestE2EARollbackNeverWithdrawsTheFixOfADeadJob(t *testing.T) {
 
 	v.shell(failure.Usage, rollBackRemote("hello"), "it may be the fix")
 	v.wantWithdrawn("1.1")
+}
+
+func TestE2EARollbackThatDiedAfterItsSignaturesIsFinishedByTheSameCommand(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1", "1.2")
+	v.shell(failure.OK, job("1.[01]")+" && "+job("1.2"))
+	v.failJob("InRelease", rollBackRemote("hello"))
+	v.wantServed("1.0 1.1 1.2")
+
+	v.shell(failure.OK, `reprosign rollback hello --remote "$REMOTE"`)
+	v.wantServed("1.0 1.1")
+	v.wantWithdrawn("1.2")
+}
+
+func TestE2EADeadJobsBadReleaseIsWithdrawnWithoutEverBeingServed(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.0")+" --keep 1")
+	v.failJob("InRelease", job("1.1"))
+	if strings.Contains(v.output(failure.OK, rollBackRemote("hello=1.1"), "offers hello 1.0, as before"), "carrying over") {
+		t.Error("the rollback carries over the bad version")
+	}
+	v.wantServed("1.0")
+	v.wantWithdrawn("1.1")
+}
+
+func TestE2EARollbackWithdrawsAReleaseThatNoIndexHasListed(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1")
+	v.shell(failure.OK, job("1.0"))
+	v.failJob(".", job("1.1"))
+
+	v.shell(failure.OK, rollBackRemote("hello=1.1"), "index apt of suite stable lists no bad version", "this withdraws release")
+	v.wantWithdrawn("1.1")
+	v.wantPublishRefused(job("1.1"), "withdrawn")
+	v.wantServed("1.0")
+	v.shell(failure.OK, `reprosign rollback hello=1.1 --remote "$REMOTE"`, "does not list hello=1.1")
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
@@ -78,4 +79,18 @@ func TestE2ETheWithdrawalOfAFileIsListedForItsAdminAndCanBeLifted(t *testing.T) 
 	harness.Expect(t, out, "withdrawal of a file")
 	v.shell(failure.OK, strings.Replace(v.hintedCommand(out, "the admins lift"), " --key KEY", bothAdmins, 1))
 	v.shell(failure.OK, "reprosign publish www 1.0/*.deb")
+}
+
+func TestE2EARestoreThatCannotContinueAHandWrittenIndexNamesSupersede(t *testing.T) {
+	t.Parallel()
+	l := newRollbackLife(t, policy.IndexApt, withoutRebuilds)
+	hello := l.packed("hello", 1)
+	l.shell(failure.OK, publishLine(hello))
+	x := l.writeRelease(time.Now().Add(3*time.Second), []*packageFile{hello})
+	x.Release = strings.Replace(x.Release, "Acquire-By-Hash: yes\n", "Origin: log.example.org\n", 1)
+	l.AwaitIndex(t, l.RequestIndex(t, x), bus.IndexSigned)
+
+	l.shell(failure.Refused, publishLine(hello)+" --restore", "another tool has written it", "--supersede in place of --restore")
+	l.shell(failure.OK, publishLine(hello)+" --supersede")
+	l.wantInstalled(hello)
 }

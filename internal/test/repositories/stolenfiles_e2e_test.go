@@ -1,4 +1,4 @@
-//go:build long
+//go:build e2e
 
 package repositories_test
 
@@ -15,7 +15,7 @@ import (
 
 // The test of the page about stolen keys covers apt, keep_exempted, and a thief who uses the honest copy
 // of the repository.
-func TestLongAPacmanRepositoryGoesOnAfterAThiefHasPublishedFromAnotherCopy(t *testing.T) {
+func TestE2EAPacmanRepositoryGoesOnAfterAThiefHasPublishedFromAnotherCopy(t *testing.T) {
 	t.Parallel()
 	programs := t.TempDir()
 	harness.BuildPrograms(t, programs)
