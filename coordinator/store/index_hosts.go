@@ -15,10 +15,17 @@ const maxUploads = 100
 
 // NoteUpload records that an index is on its way to its host, or has arrived there. An
 // arrival is never taken back. It forgets the uploads of the versions that a later signature
-// has replaced.
+// has replaced. Without an address, the index keeps its earlier one, because a restore may
+// have read a downloaded copy of the host.
 func (w *Writer) NoteUpload(ctx context.Context, u served.Upload) error {
 	return w.tx(ctx, "noting the upload of an index", func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, `
+		err := tx.QueryRow(ctx, `
+			SELECT COALESCE(NULLIF($3, ''), (SELECT remote FROM index_uploads WHERE suite = $1 AND index = $2 ORDER BY noted_at DESC LIMIT 1), '')`,
+			u.Index.Suite, u.Index.Index, u.Remote).Scan(&u.Remote)
+		if err != nil {
+			return err
+		}
+		_, err = tx.Exec(ctx, `
 			DELETE FROM index_uploads u
 			 WHERE suite = $1 AND index = $2
 			   AND (EXISTS (SELECT FROM index_progress p WHERE p.request = u.request AND p.state = 'signed' AND NOT p.reads)
@@ -31,7 +38,7 @@ func (w *Writer) NoteUpload(ctx context.Context, u served.Upload) error {
 			INSERT INTO index_uploads AS u (suite, index, request, remote, has_arrived, decided_at, lost)
 			VALUES ($1, $2, $3, $4, $5, to_timestamp(NULLIF($6::bigint, 0)), COALESCE($7::text[], '{}'))
 			    ON CONFLICT (suite, index, request) DO UPDATE
-			   SET remote = COALESCE(NULLIF(excluded.remote, ''), u.remote), has_arrived = u.has_arrived OR excluded.has_arrived,
+			   SET remote = excluded.remote, has_arrived = u.has_arrived OR excluded.has_arrived,
 			       decided_at = COALESCE(excluded.decided_at, u.decided_at), lost = excluded.lost`,
 			u.Index.Suite, u.Index.Index, u.Request[:], u.Remote, u.HasArrived, int64(u.Decided), u.Lost)
 		return err

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync"
 	"text/template"
 
 	"github.com/reprosign/reprosign/attest"
@@ -85,13 +86,15 @@ func (c *collection) fail(err error) {
 //go:embed templates
 var templateFiles embed.FS
 
-var templates = template.Must(template.New("").Funcs(template.FuncMap{"sha256": attest.SHA256, "join": strings.Join}).ParseFS(templateFiles, "templates/*.tmpl"))
+var templates = sync.OnceValue(func() *template.Template {
+	return template.Must(template.New("").Funcs(template.FuncMap{"sha256": attest.SHA256, "join": strings.Join}).ParseFS(templateFiles, "templates/*.tmpl"))
+})
 
 // render adds a file that is made from a template.
 func (c *collection) render(name, templateName string, data any) {
 	c.encode(name, func() ([]byte, error) {
 		var out bytes.Buffer
-		err := templates.ExecuteTemplate(&out, templateName+".tmpl", data)
+		err := templates().ExecuteTemplate(&out, templateName+".tmpl", data)
 		return out.Bytes(), err
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -34,7 +35,7 @@ type location struct {
 var (
 	// plainURL matches HTTP and HTTPS URLs without credentials, query, quotes or spaces,
 	// which are safe to put into scripts and into the configuration of package managers.
-	plainURL = regexp.MustCompile(`^https?://[\w.:\[\]-]{1,260}(/[\w.~%+/-]{0,700})?$`)
+	plainURL = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^https?://[\w.:\[\]-]{1,260}(/[\w.~%+/-]{0,700})?$`) })
 	// plainSource matches the sources after which a package can be named.
 	plainSource = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*$`)
 )
@@ -48,14 +49,14 @@ func (s *site) web() string { return cmp.Or(s.Web, s.Locations[0].URL) }
 // [plainURL] and [plainSource].
 func (s *site) isValid() bool {
 	for _, l := range s.Locations {
-		if !plainURL.MatchString(l.URL) {
+		if !plainURL().MatchString(l.URL) {
 			return false
 		}
 		if l.Source != "" && !plainSource.MatchString(l.Source) {
 			return false
 		}
 	}
-	return s.Web == "" || plainURL.MatchString(s.Web)
+	return s.Web == "" || plainURL().MatchString(s.Web)
 }
 
 // apply validates o.URLs and o.WebURL, and stores them in s.
@@ -97,7 +98,7 @@ func (s *site) apply(o Options, p *policy.Version, repositories []enrol.Reposito
 // cleanURL validates address and removes trailing slashes. Its error does not quote the
 // URL, which may contain a password.
 func cleanURL(flag, address string) (string, error) {
-	if !plainURL.MatchString(address) {
+	if !plainURL().MatchString(address) {
 		return "", failure.Advise(failure.Usagef("%s is not a plain web address", flag),
 			"write it like https://pkg.example.org/apt, without login, query or spaces")
 	}

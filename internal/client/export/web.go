@@ -96,7 +96,7 @@ func pageTitle(first Offer) string {
 // publicLink returns address if a public page may link to it, and otherwise "".
 func publicLink(address string) string {
 	parsed, err := url.Parse(address)
-	if err != nil || !plainURL.MatchString(address) || httpclient.IsLoopback(parsed) {
+	if err != nil || !plainURL().MatchString(address) || httpclient.IsLoopback(parsed) {
 		return ""
 	}
 	return address

@@ -1,6 +1,7 @@
 package repodir
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -117,15 +118,36 @@ func (a apt) newEntry(content io.Reader, name string, d packaging.Description, f
 	return p, nil
 }
 
-// parse wraps the entry in a list of one package, because the signer's parser reads whole
-// lists.
-func (a apt) parse(p indexEntry) (entry repoindex.Entry, err error) {
-	list := repoindex.File{Name: p.ownList(), Size: int64(len(p.text)), SHA256: attest.SHA256([]byte(p.text))}
-	err = repoindex.ReadList(list, strings.NewReader(p.text), func(e repoindex.Entry) error {
-		entry = e
-		return nil
-	})
-	return entry, err
+// parse wraps the entries in lists, because the signer's parser reads whole lists.
+func (a apt) parse(packages ...indexEntry) ([]repoindex.Entry, error) {
+	byList := map[string][]int{} // positions in packages
+	for i, p := range packages {
+		name := p.ownList()
+		byList[name] = append(byList[name], i)
+	}
+	entries := make([]repoindex.Entry, len(packages))
+	for name, positions := range byList {
+		var text bytes.Buffer
+		for _, i := range positions {
+			text.WriteString(packages[i].text)
+		}
+		list := repoindex.File{Name: name, Size: int64(text.Len()), SHA256: attest.SHA256(text.Bytes())}
+		parsed := make([]repoindex.Entry, 0, len(positions))
+		err := repoindex.ReadList(list, &text, func(e repoindex.Entry) error {
+			parsed = append(parsed, e)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if len(parsed) != len(positions) {
+			return nil, fmt.Errorf("list %s: %d entries are read as %d packages", name, len(positions), len(parsed))
+		}
+		for n, i := range positions {
+			entries[i] = parsed[n]
+		}
+	}
+	return entries, nil
 }
 
 // paragraph formats fields in control file syntax, followed by an empty line.

@@ -205,16 +205,21 @@ func (p pacman) newEntry(content io.Reader, file string, d packaging.Description
 	return indexEntry{name: d.Name, version: d.Version, file: file, size: strconv.FormatInt(size, 10), text: text.String()}, nil
 }
 
-func (p pacman) parse(pkg indexEntry) (entry repoindex.Entry, err error) {
-	database, err := encodeDatabase([]indexEntry{pkg}, time.Time{}, false)
-	if err != nil {
-		return entry, err
+func (p pacman) parse(packages ...indexEntry) ([]repoindex.Entry, error) {
+	entries := make([]repoindex.Entry, len(packages))
+	for i, pkg := range packages {
+		database, err := encodeDatabase([]indexEntry{pkg}, time.Time{}, false)
+		if err == nil {
+			err = repoindex.ReadPacman(bytes.NewReader(database), func(e repoindex.Entry) error {
+				entries[i] = e
+				return nil
+			})
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
-	err = repoindex.ReadPacman(bytes.NewReader(database), func(e repoindex.Entry) error {
-		entry = e
-		return nil
-	})
-	return entry, err
+	return entries, nil
 }
 
 // field returns the first line of a field in an entry.

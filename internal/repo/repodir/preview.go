@@ -161,11 +161,11 @@ func (p *Preview) warnf(format string, args ...any) {
 // checkCoverable returns an error if no decision could cover the entry p, even if its
 // release is signed.
 func (r *Repository) checkCoverable(p indexEntry, file PackageFile, isFromTag bool) error {
-	entry, err := r.writer.parse(p)
+	entries, err := r.writer.parse(p)
 	if err != nil {
 		return err
 	}
-	if entry.Irregular != "" {
+	if entry := entries[0]; entry.Irregular != "" {
 		return fmt.Errorf("%s; change that in the build (in goreleaser's nfpms, package_name and file_name_template set the names)", entry.Irregular)
 	}
 	if pkgname.Package(file.Description).HasUnderscore() && !isFromTag {

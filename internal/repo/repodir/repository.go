@@ -69,6 +69,7 @@ type Repository struct {
 	writer  writer
 	lock    *indexLock
 	cache   writtenIndex
+	entries map[string]repoindex.Entry // the results of writer.parse, by the text of the entry
 
 	toRestore bool // a damaged index counts as missing; see [OpenToRestore]
 	warnings  []string
@@ -141,8 +142,8 @@ type writer interface {
 	// newEntry reads a whole package from content, and returns its index entry. name is its
 	// file name in the repository.
 	newEntry(content io.Reader, name string, d packaging.Description, fields deb822.Paragraph) (indexEntry, error)
-	// parse parses an entry in the same way as the signer.
-	parse(p indexEntry) (repoindex.Entry, error)
+	// parse parses entries in the same way as the signer.
+	parse(packages ...indexEntry) ([]repoindex.Entry, error)
 	// relations returns the relations of an entry, which decide whether old versions stay.
 	relations(p indexEntry) retention.Relations
 	// indexName returns the name of the file that is signed.
@@ -258,7 +259,7 @@ func locate(dir string, kind policy.IndexFormat, name string) (*Repository, erro
 		return nil, fmt.Errorf("this program cannot write an index for %s", kind)
 	}
 	indexes, w := layout(dir, name)
-	return &Repository{dir: dir, indexes: indexes, format: format, writer: w}, nil
+	return &Repository{dir: dir, indexes: indexes, format: format, writer: w, entries: map[string]repoindex.Entry{}}, nil
 }
 
 // inIndexes joins names to the path of the directory of indexes.
@@ -268,7 +269,7 @@ func (r *Repository) inIndexes(names ...string) string {
 
 // read loads the published index, and resets all changes in memory.
 func (r *Repository) read() error {
-	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, cache: r.cache, toRestore: r.toRestore, warnings: r.warnings, renamed: r.renamed}
+	*r = Repository{dir: r.dir, indexes: r.indexes, format: r.format, writer: r.writer, lock: r.lock, cache: r.cache, entries: r.entries, toRestore: r.toRestore, warnings: r.warnings, renamed: r.renamed}
 	defer r.continueRenamed()
 	r.base = r.Current()
 	dir := r.inIndexes(currentLink)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -78,13 +79,23 @@ func (r *Repository) isPoolFile(file string) bool {
 
 // Packages returns the entries of the next index.
 func (r *Repository) Packages() ([]repoindex.Entry, error) {
+	if r.format.SignerReadsPackages { // An rpm's entry is parsed when it is read.
+		return r.writer.parse(r.packages...)
+	}
+	unknown := slices.DeleteFunc(slices.Clone(r.packages), func(p indexEntry) bool {
+		_, isKnown := r.entries[p.text]
+		return isKnown
+	})
+	parsed, err := r.writer.parse(unknown...)
+	if err != nil {
+		return nil, fmt.Errorf("reading the entries of the index: %w", err)
+	}
+	for i, p := range unknown {
+		r.entries[p.text] = parsed[i]
+	}
 	entries := make([]repoindex.Entry, len(r.packages))
 	for i, p := range r.packages {
-		entry, err := r.writer.parse(p)
-		if err != nil {
-			return nil, fmt.Errorf("reading the entry of %s: %w", p.file, err)
-		}
-		entries[i] = entry
+		entries[i] = r.entries[p.text]
 	}
 	return entries, nil
 }

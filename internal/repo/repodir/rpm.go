@@ -105,7 +105,13 @@ func (rpm) linesOf(p indexEntry) (lines rpmindex.Lines) {
 	return lines
 }
 
-func (rpm) parse(p indexEntry) (repoindex.Entry, error) { return *p.parsed, nil }
+func (rpm) parse(packages ...indexEntry) ([]repoindex.Entry, error) {
+	entries := make([]repoindex.Entry, len(packages))
+	for i, p := range packages {
+		entries[i] = *p.parsed
+	}
+	return entries, nil
+}
 
 func (w rpm) readRepomd(dir string) (*rpmindex.Repomd, error) {
 	content, err := userfile.ReadFile(filepath.Join(dir, w.indexName()), rpmindex.MaxRepomd)

@@ -36,11 +36,11 @@ func ReadPackage(kind policy.IndexFormat, index, path string) (Package, error) {
 	if err != nil {
 		return Package{}, fmt.Errorf("reading %s: %w", path, err)
 	}
-	entry, err := r.writer.parse(p)
+	entries, err := r.writer.parse(p)
 	if err != nil {
 		return Package{}, fmt.Errorf("no index can list %s: %w", path, err)
 	}
-	return Package{Description: d, Path: path, SHA256: entry.SHA256, Entry: entry, listed: p}, nil
+	return Package{Description: d, Path: path, SHA256: entries[0].SHA256, Entry: entries[0], listed: p}, nil
 }
 
 // Stored returns the packages in the pool (the directory of package files) of an index in

@@ -50,7 +50,7 @@ func (s *Set) readCargo(t *text) error {
 		switch {
 		case source == "": // a member of the workspace, or another directory
 			continue
-		case !namePattern.MatchString(e.name) || strings.Contains(e.name, ".") || !versionPattern.MatchString(e.version):
+		case !namePattern().MatchString(e.name) || strings.Contains(e.name, ".") || !versionPattern().MatchString(e.version):
 			return e.place.refuse("%s is not the name and version of a crate; %s", quote(e.name+" "+e.version), adviceLockAgain)
 		case source != cratesSource && source != cratesSparseSource:
 			refusal := e.place.refuse("%s comes from Git or from a registry other than the public registry; depend on a published version, or vendor the crates", e.name)

@@ -135,7 +135,7 @@ func (s *Set) addNPM(r npmRecord, version1 bool) error {
 	case isFile && r.place.isCommitted(file): // the checkout has it
 		return nil
 	// The version may be missing only if the record has a URL.
-	case !npmNamePattern.MatchString(name), !versionPattern.MatchString(r.version) && (r.version != "" || r.resolved == ""):
+	case !npmNamePattern.MatchString(name), !versionPattern().MatchString(r.version) && (r.version != "" || r.resolved == ""):
 		return r.place.refuse("%s is not the name and version of a package; %s", quote(name+"@"+r.version), adviceLockAgain)
 	}
 	p := npmPackage{entry: entry{place: r.place, name: name, version: r.version}, lacksURL: r.resolved == "", lacksManifest: version1 && r.version != ""}

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/reprosign/reprosign/internal/source/gomodules"
 )
@@ -18,7 +19,7 @@ const PKGBUILDParameter = "locks"
 
 // plainPath matches printable ASCII without spaces, which separate the names in the
 // parameter, and without semicolons, which start the advice in an error message.
-var plainPath = regexp.MustCompile(`\A[!-:<-~]{1,250}\z`)
+var plainPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\A[!-:<-~]{1,250}\z`) })
 
 // CheckNames checks the number and the syntax of the lock file names in a [PKGBUILDParameter]. It
 // does not check that they exist.
@@ -28,7 +29,7 @@ func CheckNames(names []string) error {
 	}
 	for _, name := range names {
 		known := slices.Contains([]string{cargoLock, npmLock, npmShrinkwrap, goSum}, path.Base(name))
-		if !known || !plainPath.MatchString(name) || !fs.ValidPath(name) || !strings.Contains(name, "/") {
+		if !known || !plainPath().MatchString(name) || !fs.ValidPath(name) || !strings.Contains(name, "/") {
 			return fmt.Errorf("%.250q is not SOURCE/PATH of a %s, %s, %s or %s", name, cargoLock, goSum, npmLock, npmShrinkwrap)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/reprosign/reprosign/attest/policy"
 )
@@ -78,7 +79,7 @@ func (s *Set) readPylock(t *text) error {
 func pylockPackage(t *table) (PythonPackage, error) {
 	p := PythonPackage{Place: t.place, Name: policy.NormalName(t.values["name"]), Version: t.values["version"], Marker: t.values["marker"]}
 	p.indexes = []string{pythonIndex}
-	if !namePattern.MatchString(p.Name) || p.Version != "" && !versionPattern.MatchString(p.Version) {
+	if !namePattern().MatchString(p.Name) || p.Version != "" && !versionPattern().MatchString(p.Version) {
 		return p, t.place.refuse("%s is not the name and version of a package; %s", quote(p.Name+" "+p.Version), adviceLockAgain)
 	}
 	for _, prefix := range []string{"sdist.", "archive."} {
@@ -133,7 +134,7 @@ func filenameOf(address string) string {
 }
 
 var (
-	pythonFilename = regexp.MustCompile(`\A\w[\w.+!-]{0,250}\z`)
+	pythonFilename = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\A\w[\w.+!-]{0,250}\z`) })
 	sdistEnding    = regexp.MustCompile(`\.(tar\.(gz|bz2|xz)|tgz|zip)\z`)
 	// linuxTag captures the architecture in a platform tag such as manylinux_2_17_x86_64.
 	linuxTag = regexp.MustCompile(`\A(?:many|musl)?linux(?:\d+|_\d+_\d+)?_(\w+)\z`)
@@ -142,7 +143,7 @@ var (
 // owns reports whether filename is safe as a file name and, once normalized, begins with
 // p's name and a hyphen, as the names of its wheels and sdists do.
 func (p PythonPackage) owns(filename string) bool {
-	return pythonFilename.MatchString(filename) && strings.HasPrefix(policy.NormalName(filename), p.Name+"-")
+	return pythonFilename().MatchString(filename) && strings.HasPrefix(policy.NormalName(filename), p.Name+"-")
 }
 
 // suits reports whether the file is an sdist, or a wheel for any platform or for Linux on

@@ -107,7 +107,7 @@ func (r *requirementsReader) readLine(at Place, line string) error {
 		return at.refuse("a requirement is a local directory; %s", adviceOmitProject)
 	case exact == nil && strings.ContainsAny(requirement, "@/"):
 		return at.refuse("a requirement comes from Git, a URL or a local path; %s", adviceUsePublished)
-	case exact == nil || !namePattern.MatchString(exact[1]) || !versionPattern.MatchString(exact[2]):
+	case exact == nil || !namePattern().MatchString(exact[1]) || !versionPattern().MatchString(exact[2]):
 		return at.refuse("%s is not NAME==VERSION; %s", quote(requirement), adviceUseHashes)
 	case p.digests == nil && p.otherHash:
 		return at.refuse("%s has no --hash with sha256; %s", exact[1], adviceUseHashes)

@@ -9,6 +9,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/reprosign/reprosign/attest"
@@ -187,8 +188,8 @@ type entry struct {
 }
 
 var (
-	namePattern    = regexp.MustCompile(`\A\w[\w.-]{0,99}\z`)
-	versionPattern = regexp.MustCompile(`\A\w[\w.+!-]{0,127}\z`)
+	namePattern    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\A\w[\w.-]{0,99}\z`) })
+	versionPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\A\w[\w.+!-]{0,127}\z`) })
 )
 
 // checkURL applies the rules for a build file's input URLs to e.url. Its errors do not
