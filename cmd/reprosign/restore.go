@@ -306,12 +306,19 @@ func (a *app) explainLoss(r backup.Restored) {
 	default:
 		a.Printf("How many later entries are lost is not known; no witness or evidence has shown a checkpoint.")
 	}
+	// A repository has the evidence of a release once for each package, and of each old index.
+	isNamed := map[string]bool{}
 	for _, file := range lost.Evidence {
-		if slices.Contains(lost.Withdrawn, file) {
-			a.Printf("%s: the decision in %s is lost, but a withdrawal covers it: do not repeat it", lost.Titles[file], file)
+		title := lost.Titles[file]
+		if isNamed[title] {
 			continue
 		}
-		a.Warnf("%s: the decision in %s is lost: submit its release, publish its index, or approve its file or tag again", lost.Titles[file], file)
+		isNamed[title] = true
+		if slices.Contains(lost.Withdrawn, file) {
+			a.Printf("%s: the decision in %s is lost, but a withdrawal covers it: do not repeat it", title, file)
+		} else {
+			a.Warnf("%s: the decision in %s is lost: submit its release, publish its index, or approve its file or tag again", title, file)
+		}
 	}
 	for _, withdrawal := range lost.Withdrawals {
 		a.Printf("Carried over: %s", withdrawal)
@@ -331,7 +338,7 @@ func (a *app) explainLoss(r backup.Restored) {
 	a.Printf("  2. exemptions, rollbacks, and withdrawals that are not listed here")
 	a.Printf("  3. new, extended and revoked signing keys: give each restored signer the newest files in certificates/")
 	a.Printf("  4. unfinished releases, which are paused: when all signers run, reprosign restore --resume%s", dirFlag(r.Place))
-	a.Printf("  5. releases: publish each repository once, and submit the packages that it names, unless they are withdrawn")
+	a.Printf("  5. releases: submit those that reprosign doctor or publish names, unless they are withdrawn, and publish each repository")
 }
 
 func (a *app) listRevocations(r backup.Restored) {

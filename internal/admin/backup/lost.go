@@ -307,10 +307,11 @@ func readDecision(file string) (decision *evidence.Sigstore, title string, err e
 	}
 	data = bytes.TrimSpace(data)
 	if index, err := evidence.ParseIndex(data); err == nil {
-		return index.Decision, "an index", nil
+		request, err := attest.ParseIndexRequest(index.Request.Payload)
+		return index.Decision, "index " + request.Index + " of " + request.Suite, err
 	}
 	if approved, err := evidence.ParseApproved(data); err == nil {
-		return approved.Decision, "an approved file or tag", nil
+		return approved.Decision, "the approved file or tag of decision " + approved.Decision.Envelope.Digest().Short(), nil
 	}
 	bundle, err := evidence.Parse(data)
 	if err != nil {

@@ -4,8 +4,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/internal/repo/remote"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -29,6 +31,52 @@ func TestADownloadOfIndexesHasEmptyStandIns(t *testing.T) {
 		if got := h.upload(c); got != (remote.Summary{}) {
 			t.Errorf("an unchanged copy has caused %+v", got)
 		}
+	})
+}
+
+var (
+	oldEvidence = "reprosign/stable/aa/" + strings.Repeat("a", 64) + ".json"
+	ownEvidence = "reprosign/stable/00/" + attest.SHA256([]byte(published[index])).String() + ".json"
+	oldList     = "main/binary-all/by-hash/SHA256/" + strings.Repeat("b", 64)
+	// withHistory is a repository that has had earlier indexes.
+	withHistory = published.with(files{
+		oldEvidence: "old evidence", ownEvidence: "own evidence", "dists/stable/" + oldList: "old list",
+		"dists/stable/main/binary-all/by-hash/SHA256/" + strings.Repeat("c", 64): "own list",
+		"dists/stable/replaced-lists.json":                                       `{"` + oldList + `": "2026-01-01T00:00:00Z"}`,
+	})
+)
+
+func TestADownloadOfIndexesLeavesEarlierListsAndEvidenceOnTheHost(t *testing.T) {
+	onBothHosts(t, func(t *testing.T, h *testHost) {
+		h.publish(withHistory)
+		c := h.download()
+		want := withHistory.with(files{oldPackage: "", oldEvidence: ""})
+		delete(want, "dists/stable/"+oldList)
+		wantFiles(t, readFiles(t, c.Dir), want)
+		if got := h.upload(c); got != (remote.Summary{}) {
+			t.Errorf("an unchanged copy has caused %+v", got)
+		}
+
+		// The evidence is replaced, and the list expires.
+		changes := files{oldEvidence: "new evidence", "dists/stable/replaced-lists.json": "{}"}
+		writeFiles(t, c.Dir, changes)
+		testkit.Check(t, c.FetchEvidence(t.Context()))
+		h.upload(c)
+		want = withHistory.with(changes)
+		delete(want, "dists/stable/"+oldList)
+		wantFiles(t, h.served(), want)
+	})
+}
+
+func TestAnUploadOfPagesKeepsWhatItHasNotDownloaded(t *testing.T) {
+	onBothHosts(t, func(t *testing.T, h *testHost) {
+		h.publish(withHistory)
+		c := testkit.Must(remote.DownloadPages(t.Context(), h.address, t.TempDir()))
+		defer c.Close()
+		page := files{"install/index.html": "page"}
+		writeFiles(t, c.Dir, page)
+		h.upload(c)
+		wantFiles(t, h.served(), withHistory.with(page))
 	})
 }
 

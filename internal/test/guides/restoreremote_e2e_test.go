@@ -82,3 +82,77 @@ served reprosign/stable/trust.json | cmp - served.json`)
 	harness.Expect(t, run(`refused request 1.3 "" --wait --timeout 2m`), "backdoor")
 	run("release 1.5\nupload 1.5")
 }
+
+// refusesIndexes makes the host refuse a push that changes the index, while the file "refuse" exists.
+const refusesIndexes = `cat >/srv/widget/hooks/pre-receive <<'END'
+#!/bin/sh
+read -r old new ref
+! { [ -e refuse ] && git diff-tree -r --name-only "$new" | grep -q InRelease; }
+END
+chmod +x /srv/widget/hooks/pre-receive
+`
+
+func TestE2EDoctorKnowsWhatTheHostServes(t *testing.T) {
+	t.Parallel()
+	const dir = "/home/reprosign"
+	m := harness.NewGuide(t, "one").Machines["one"]
+	run := func(script string) string {
+		t.Helper()
+		return m.In(t, dir, restoreScripts+hostedScripts+script)
+	}
+	// advisedBy returns the publish command in the output of doctor.
+	advisedBy := func(output string) string {
+		t.Helper()
+		match := regexp.MustCompile("`(reprosign publish --remote .*?)`").FindStringSubmatch(output)
+		if match == nil {
+			t.Fatalf("doctor advises no publication:\n%s", output)
+		}
+		return match[1]
+	}
+	m.Run(t, "reprosign init --name log.example.org --user-id Example --hsm software --repository apt --rule all --dir "+dir)
+	m.Start(t, "reprosign run "+dir)
+	run(`git init -q --bare /srv/widget
+git config --global url./srv/widget.insteadOf https://github.com/example/widget
+ssh-keygen -q -t ed25519 -N '' -f backup
+reprosign trust export --dir trust --url https://example.github.io/widget/packages
+release 1.1
+release 1.2
+upload 1.1
+upload 1.2
+reprosign backup reprosign-backup.age --recipients-file backup.pub
+reprosign doctor
+` + refusesIndexes)
+
+	// The rollback is signed, but clients still get the withdrawn version.
+	findings := run(`touch /srv/widget/refuse
+refused reprosign rollback reprosign-sample --remote "$REMOTE" --reason backdoor --key $KEY
+rm /srv/widget/refuse
+refused reprosign doctor`)
+	harness.Expect(t, findings, "has not arrived on its host")
+	run(advisedBy(findings) + `
+reprosign doctor
+! served dists/stable/main/binary-all/Packages | grep 'Version: 1.2'
+release 1.3
+upload 1.3`)
+
+	// The backup has the withdrawn version, and lacks its fix.
+	m.Interrupt(t)
+	restore, start, _ := strings.Cut(harness.Block(t, "operate/backup.md#restore-a-lost-machine", "server"), "\nreprosign run")
+	if restored := run("rm -r $D\n" + restore); strings.Count(restored, "reprosign-sample 1.3") != 1 {
+		t.Errorf("the restore does not name the lost release once:\n%s", restored)
+	}
+	m.Start(t, "reprosign run"+start)
+	findings = run("refused reprosign doctor")
+	harness.Expect(t, findings, "submit reprosign-sample 1.3")
+	if strings.Contains(findings, "rollback") || strings.Contains(findings, "--remove") {
+		t.Errorf("doctor advises on the index of the backup:\n%s", findings)
+	}
+	harness.Expect(t, run(`refused reprosign rollback reprosign-sample --key $KEY`), "name the repository")
+	harness.Expect(t, run(`refused reprosign rollback reprosign-sample --remote "$REMOTE" --key $KEY`), "hint: first submit reprosign-sample 1.3")
+	published := run("rm packages/*1.3*\nrelease 1.3\n" + advisedBy(findings) + " 2>&1\nserved dists/stable/main/binary-all/Packages")
+	harness.Expect(t, published, "Version: 1.3")
+	if strings.Contains(published, "held back") {
+		t.Errorf("the publication warns of an index that it publishes:\n%s", published)
+	}
+	run(harness.Block(t, "operate/backup.md#repeat-what-was-lost", "server"))
+}

@@ -262,3 +262,14 @@ func TestE2ETheNextJobRepairsABucketWithTheSignatureOfAnotherIndex(t *testing.T)
 	v.shell(failure.OK, "! cmp earlier/dists/stable/InRelease www/dists/stable/InRelease")
 	v.wantFromDnf("1.1")
 }
+
+func TestE2EJobsKeepTheEvidenceAndListsThatTheyDoNotDownload(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1", "1.2")
+	// A line has the ID of a file's content, and its name.
+	const list = `git -C host.git ls-tree -r pages | grep -E '/[0-9a-f]{64}[^/]*$' | sort`
+	v.shell(failure.OK, job("1.0")+" && "+job("1.1")+" && "+list+" >before && "+job("1.2")+" && "+job("1.0")+" && "+list+" >after")
+	if lost := v.Run(t, failure.OK, "comm", "-23", "before", "after"); lost != "" {
+		t.Errorf("the jobs have changed or deleted:\n%s", lost)
+	}
+}

@@ -90,3 +90,17 @@ func TestE2EARollbackWithdrawsAReleaseThatNoIndexHasListed(t *testing.T) {
 	v.wantServed("1.0")
 	v.shell(failure.OK, `reprosign rollback hello=1.1 --remote "$REMOTE"`, "does not list hello=1.1")
 }
+
+func TestE2EARepeatedRollbackTakesNoSecondReleaseBackAfterTheAdminHasRemovedTheBadFiles(t *testing.T) {
+	t.Parallel()
+	v := newBranchVendor(t, "1.0", "1.1", "1.2")
+	v.shell(failure.OK, job("1.[012]"))
+	v.failJob("InRelease", rollBackRemote("hello"))
+	v.shell(failure.OK, `reprosign publish --remote "$REMOTE" $(printf -- '--remove %s ' 1.2/*)`)
+
+	for _, argument := range []string{"hello", "hello=1.2", "1.1/hello_1.1_amd64.deb"} {
+		v.shell(failure.OK, rollBackRemote(argument))
+		v.wantServed("1.0 1.1")
+		v.wantWithdrawn("1.2")
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/reprosign/reprosign/internal/test/harness"
@@ -28,6 +29,14 @@ cd ../dist/1.4.0
 reprosign attach --dir .
 reprosign verify --dir . --suite stable --version v1.4.0
 reprosign publish --remote "$remote" *.deb *.rpm --suite stable --prune 7d --timeout "$timeout"`
+
+	// leavePending has a publication fail after its index is signed.
+	leavePending = `export REPROSIGN_CONFIG=/srv/ci/config.toml
+inventory=served/reprosign/stable/.inventory.json
+mv $inventory inventory.json && mkdir $inventory
+if reprosign publish served --index apt --field Description=Widgets; then exit 1; fi
+rmdir $inventory && mv inventory.json $inventory
+test -d served/dists/.stable/pending`
 
 	verifyAsCustomer = `for file in dist/1.[34].0/*.deb dist/1.[34].0/*.rpm; do reprosign-verify --trust trust/trust.json "$file"; done`
 )
@@ -59,6 +68,13 @@ func TestE2EProgramsOfAReleasedVersionWorkWithANewServer(t *testing.T) {
 			return len(s.Votes) > 2 && !slices.ContainsFunc(s.votes(), func(view string) bool { return view != "agrees" })
 		})
 	}
+
+	// The released job has reported no upload.
+	if findings := server.Run(t, "reprosign doctor 2>&1 || true"); strings.Contains(findings, "reprosign publish") {
+		t.Errorf("doctor advises a publication:\n%s", findings)
+	}
+	others.Run(t, leavePending)
+	server.Run(t, "reprosign publish served && grep 'Description: Widgets' served/dists/stable/InRelease")
 
 	server.Run(t, "reprosign trust export --dir trust")
 	others.Run(t, verifyAsCustomer)
