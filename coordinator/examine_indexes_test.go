@@ -36,6 +36,8 @@ func (s *fakeInstallation) LastSignedIndexes(context.Context) ([]*attest.Envelop
 	return s.indexes.last, nil
 }
 
+func (*fakeInstallation) HostRecords(context.Context) ([]bus.HostRecord, error) { return nil, nil }
+
 func (s *fakeInstallation) WithdrawnSince(context.Context, attest.Digest) ([]attest.Digest, error) {
 	return s.indexes.withdrawn, nil
 }

@@ -262,7 +262,7 @@ func TestTheLastSignedIndexIsNotGreenWhileSomethingIsWrongWithIt(t *testing.T) {
 		finding health.Finding
 		command string
 	}{
-		"lists a withdrawn package":        {indexhealth.OfWithdrawnPackages(repository, withdrawn, nil, ""), "reprosign rollback hello"},
+		"lists a withdrawn package":        {indexhealth.OfWithdrawnPackages(repository, withdrawn, nil, ""), "reprosign rollback hello=1.3"},
 		"lists a package of a revoked key": {indexhealth.OfRevokedPackages(repository, withdrawn), "reprosign publish DIR"},
 		"signed only by a removed key":     {indexhealth.OfRemovedKey(repository), "reprosign publish DIR"},
 		"expires soon":                     {indexhealth.OfExpiry(repository, attest.At(now)-9000, attest.At(now)+1000, now), "reprosign publish DIR"},

@@ -80,6 +80,8 @@ type Clock interface {
 // SystemClock is the [Clock] of the machine.
 type SystemClock struct{}
 
+var _ Clock = SystemClock{}
+
 // Now implements [Clock].
 func (SystemClock) Now() time.Time { return time.Now() }
 

@@ -108,7 +108,8 @@ func (c *Client) signAndSubmit(ctx context.Context, statement attest.Request, cl
 	q := bus.SubmitRequest{Request: sealed, Claim: claim, Files: publisher.RepositoryFilesOf(files)}
 	reply, err := c.send(ctx, q)
 	for uploads := 0; err == nil && len(reply.Missing) > 0; uploads++ {
-		if err = c.UploadMissing(ctx, files, reply.Missing, uploads); err == nil {
+		err = c.UploadMissing(ctx, files, reply.Missing, uploads)
+		if err == nil {
 			reply, err = c.send(ctx, q)
 		}
 	}

@@ -309,7 +309,8 @@ func (d *draft) warnOfMissingFiles() {
 	for _, file := range d.site.standIns() {
 		isStandIn[file] = true
 	}
-	if missing = slices.DeleteFunc(missing, func(file string) bool { return isStandIn[file] }); len(missing) == 0 {
+	missing = slices.DeleteFunc(missing, func(file string) bool { return isStandIn[file] })
+	if len(missing) == 0 {
 		return
 	}
 	d.client.Progress.Warnf("the index lists %s that %v does not contain, or contains with a different size: %s. Clients cannot install such a file; "+

@@ -1,7 +1,6 @@
 package publish
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -187,10 +186,14 @@ func (p *addedPackage) read(x *IndexState, needsWhole bool) error {
 	if !needsWhole {
 		return nil
 	}
-	if p.whole, err = x.ReadPackage(p.Path); err != nil {
-		return cmp.Or(repodir.CheckPackage(p.Path), err) // The first error also has advice.
+	p.whole, err = x.ReadPackage(p.Path)
+	if err == nil {
+		return nil
 	}
-	return nil
+	if advised := repodir.CheckPackage(p.Path); advised != nil {
+		return advised
+	}
+	return err
 }
 
 // notReplaced returns the entries of listed that would remain beside the packages of e, in an

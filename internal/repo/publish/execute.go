@@ -115,7 +115,8 @@ func (x *IndexState) prepareAhead() (wait func()) {
 func (x *IndexState) settle(ctx context.Context, result *signindex.Result, outcome error, isFinal bool) error {
 	if outcome == nil {
 		result.Written = []string{x.site.Place().String()}
-		if outcome = x.repo.Publish(); outcome == nil {
+		outcome = x.repo.Publish()
+		if outcome == nil {
 			return nil
 		}
 	}

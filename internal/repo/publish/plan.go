@@ -90,7 +90,8 @@ func NewPlan(state *State, edits []*Edit) (*Plan, error) {
 				return nil, err
 			}
 		}
-		if s.Refusal = s.plan(); s.Refusal != nil && !concernsOneIndex(s.Refusal) {
+		s.Refusal = s.plan()
+		if s.Refusal != nil && !concernsOneIndex(s.Refusal) {
 			return nil, s.Refusal
 		}
 	}

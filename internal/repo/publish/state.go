@@ -404,7 +404,8 @@ func (x *IndexState) readSigned(ctx context.Context) {
 	case x.Standing == served.Current:
 		x.cache.Last = signindex.SignedFrom(x.Name(), x.Last.Request, x.Served.Content, x.Served.Packages)
 	default:
-		if x.signed, x.signedFault = signindex.DownloadSigned(ctx, x.client, x.Target, x.Last.Request); x.signedFault != nil {
+		x.signed, x.signedFault = signindex.DownloadSigned(ctx, x.client, x.Target, x.Last.Request)
+		if x.signedFault != nil {
 			return
 		}
 		var decision attest.IndexDecision

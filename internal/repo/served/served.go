@@ -13,7 +13,7 @@ type Standing string
 
 // The results of [Compare].
 const (
-	// Current means that the host has the last signed index, or that there is neither.
+	// Current means that the host has the last signed index, or that no later one is known.
 	Current Standing = "current"
 	// Behind means that a later index is signed. Its job is still running or has died, or
 	// somebody has requested it with a stolen key.
@@ -28,7 +28,7 @@ const (
 // signed version.
 func Compare(host, last bus.IndexVersion) Standing {
 	switch {
-	case host.Request == last.Request:
+	case host.Request == last.Request, host.IsSigned && !last.IsSigned:
 		return Current
 	case host.Request.IsZero() || host.IsSigned:
 		return Behind

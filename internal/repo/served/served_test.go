@@ -26,6 +26,7 @@ func TestCompare(t *testing.T) {
 	}{
 		{none, none, served.Current},
 		{later, later, served.Current},
+		{earlier, none, served.Current},
 		{none, later, served.Behind},
 		{earlier, later, served.Behind},
 		{lost, none, served.Ahead},

@@ -2,7 +2,6 @@ package signindex
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -192,8 +191,12 @@ func ReadServed(path string, format *indexformat.Format) (Served, error) {
 	if err != nil {
 		return Served{}, err
 	}
-	if same, err := FileMatches(path, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size}); !same {
-		return Served{}, cmp.Or(err, fmt.Errorf("%s has the evidence of another index", path))
+	same, err := FileMatches(path, bus.RepositoryFile{SHA256: request.File.SHA256, Size: request.File.Size})
+	if err != nil {
+		return Served{}, err
+	}
+	if !same {
+		return Served{}, fmt.Errorf("%s has the evidence of another index", path)
 	}
 	decision, err := attest.ParseIndexDecision(bundle.Decision.Envelope.Payload)
 	return Served{Name: NameOf(request), Request: bundle.Request.Digest(), Decided: decision.Decided}, err

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -45,7 +47,7 @@ func (v *vendor) execute(ctx context.Context, busURL string, args []string, out 
 	}
 	defer conn.Close()
 	c := &publisher.Client{
-		Conn: conn, Name: v.Publisher.Name(), Key: v.Publisher, Policy: v.Version, Progress: out.printEvent,
+		Conn: conn, Name: v.Publisher.Name(), Key: v.Publisher, Policy: v.Version, Progress: out.printEvent, Clock: &v.clock,
 		Trust: evidence.Trust{Policy: v.Envelope, History: v.policies[:len(v.policies)-1]},
 	}
 	c.SetTimeout(testkit.Patience)
@@ -61,6 +63,16 @@ func (v *vendor) execute(ctx context.Context, busURL string, args []string, out 
 		return rollback.Run(ctx, admins, c, parseRollback(args[1:]), out.printResult)
 	}
 	return fmt.Errorf("the test does not know the command %s", args[0])
+}
+
+// skippingClock is a [publisher.Clock] that jumps ahead instead of sleeping.
+type skippingClock struct{ skipped atomic.Int64 }
+
+func (c *skippingClock) Now() time.Time { return time.Now().Add(time.Duration(c.skipped.Load())) }
+
+func (c *skippingClock) Sleep(ctx context.Context, d time.Duration) error {
+	c.skipped.Add(int64(max(d, 0)))
+	return ctx.Err()
 }
 
 func parsePublication(args []string) (p publish.Change) {

@@ -24,6 +24,7 @@ type vendor struct {
 	formats   map[string]*packages // by index
 	submitted []release            // in the order of their first submission
 	lost      []release            // by a restore, and not submitted again
+	clock     skippingClock        // of the commands that run in this process
 	ids       map[release]attest.Digest
 }
 
