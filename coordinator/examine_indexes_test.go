@@ -177,9 +177,9 @@ func TestAWithdrawnPackageIsReportedWhileTheLastSignedIndexListsIt(t *testing.T)
 		wantNoIndexFault(t, e)
 		s.withdraw(hello)
 		wantIndexFault(t, e, health.Warning, "main of stable still lists hello 1.3, which was withdrawn",
-			"`reprosign rollback hello`", "`reprosign publish DIR --remove hello_1.3_amd64.deb`")
+			"`reprosign rollback hello=1.3`", "`reprosign publish DIR --remove hello_1.3_amd64.deb`")
 		s.withdraw(world)
-		wantIndexFault(t, e, health.Warning, "hello 1.3 and world 2, which were withdrawn", "`reprosign rollback hello world`")
+		wantIndexFault(t, e, health.Warning, "hello 1.3 and world 2, which were withdrawn", "`reprosign rollback hello=1.3 world=2`")
 		s.signIndex(t, 0)
 		wantNoIndexFault(t, e)
 	})
@@ -196,8 +196,8 @@ func TestNoRollbackIsAdvisedForAWithdrawalThatAThiefMayHaveSigned(t *testing.T) 
 		advice string
 	}{
 		{stolen, since, "`reprosign list --rests-on " + words.Shell(stolen.VerifierKey.String()) + "`"},
-		{stolen, since - 1, "`reprosign rollback hello`"},
-		{successor, since, "`reprosign rollback hello`"},
+		{stolen, since - 1, "`reprosign rollback hello=1.3`"},
+		{successor, since, "`reprosign rollback hello=1.3`"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, e := newFakeInstallation(t, withExemptNames(t), func(p *policy.Policy) { p.Stolen = []policy.Stolen{{Key: stolen.VerifierKey, Since: since}} })
@@ -222,7 +222,7 @@ func TestTheRollbackNamesTheIndexIfThePolicyHasSeveral(t *testing.T) {
 		})
 		s.signIndex(t, 0, hello)
 		s.withdraw(hello)
-		wantIndexFault(t, e, health.Warning, "`reprosign rollback hello --suite stable --index main`")
+		wantIndexFault(t, e, health.Warning, "`reprosign rollback hello=1.3 --suite stable --index main`")
 	})
 }
 
