@@ -101,29 +101,29 @@ func newEdit(x *IndexState, change Change, isOneOfSeveral bool) (_ *Edit, err er
 	return e, err
 }
 
-// parseFields returns the fields that p sets in the index: p.Fields, which
-// only an apt Release file can have, and a field for p.Keep, the number of versions to
+// parseFields returns the fields that c sets in the index: c.Fields, which
+// only an apt Release file can have, and a field for c.Keep, the number of versions to
 // list.
-func (p Change) parseFields(format *indexformat.Format) ([]deb822.Field, error) {
-	if len(p.Fields) > 0 && format.Name != policy.IndexApt {
+func (c Change) parseFields(format *indexformat.Format) ([]deb822.Field, error) {
+	if len(c.Fields) > 0 && format.Name != policy.IndexApt {
 		return nil, failure.Usagef("an index for %s has no fields; leave out --field", format.Name)
 	}
-	if p.Keep != "" && !format.ManyVersions {
+	if c.Keep != "" && !format.ManyVersions {
 		return nil, failure.Advise(failure.Usagef("%s knows only one version of each package in a repository; leave out --keep", format.Name),
 			"to go on offering an old version, build it as a package with a name of its own, such as hello1")
 	}
 	var fields []deb822.Field
-	for _, text := range p.Fields {
+	for _, text := range c.Fields {
 		f, err := repodir.ParseField(text)
 		if err != nil {
 			return nil, failure.Usagef("--field: %w", err)
 		}
 		fields = append(fields, f)
 	}
-	if p.Keep == "" {
+	if c.Keep == "" {
 		return fields, nil
 	}
-	keep, err := repodir.ParseKeep(p.Keep)
+	keep, err := repodir.ParseKeep(c.Keep)
 	if err != nil {
 		return nil, failure.Usagef("--keep: %w", err)
 	}

@@ -61,7 +61,7 @@ func (r *remoteSite) findCarried(ctx context.Context, x *IndexState) error {
 	x.Ignored = nil
 	// --supersede ignores the last signed index, and --restore adopts all of it.
 	if x.Signed == nil || x.signedFault != nil || x.Standing == served.Ahead || r.change.mayReplace() {
-		return nil
+		return nil //nolint:nilerr // The plan warns of an index that fails verification.
 	}
 	isServed := filesOfEntries(x.Served.Entries())
 	isSigned := filesOfEntries(x.Signed.Packages)

@@ -297,7 +297,7 @@ func (x *IndexState) readSite() (err error) {
 	x.Served = nil
 	x.Pending = nil
 	if x.damage != nil {
-		return nil
+		return nil //nolint:nilerr // A damaged index counts as missing, and ReadEdits reports it.
 	}
 	if pending, isPending := x.repo.Pending(); isPending {
 		x.Pending, _ = signindex.ReadEntries(pending.Path) // FinishPending reports the error.

@@ -102,11 +102,11 @@ func describeMissingIndex(format policy.IndexFormat, n signindex.Name) string {
 	return fmt.Sprintf("the policy has no index for %s", format)
 }
 
-// formats returns the index formats that p concerns. It infers them from the names of the
+// formats returns the index formats that c concerns. It infers them from the names of the
 // files to add and remove or, if there are none, from the indexes in dirs. If it finds no
 // format, it returns a single empty format.
-func (p Change) formats(dirs []string) ([]policy.IndexFormat, error) {
-	files := slices.Concat(p.Add, p.Remove)
+func (c Change) formats(dirs []string) ([]policy.IndexFormat, error) {
+	files := slices.Concat(c.Add, c.Remove)
 	for _, file := range files {
 		if err := checkIsPackage(file); err != nil {
 			return nil, err
