@@ -85,6 +85,16 @@ func (p *Plan) Refusals() []*signindex.Result {
 	return results
 }
 
+// Packages returns what the index n lists after the first round. Call it after [Plan.Check] has passed.
+func (p *Plan) Packages(n signindex.Name) ([]repoindex.Entry, error) {
+	for _, d := range p.drafts {
+		if d.Name() == n {
+			return d.repo.Packages()
+		}
+	}
+	return nil, nil
+}
+
 // Passes reports whether [Plan.Check] has accepted the index n.
 func (p *Plan) Passes(n signindex.Name) bool {
 	return slices.ContainsFunc(p.drafts, func(d *draft) bool { return d.Name() == n && d.err == nil })

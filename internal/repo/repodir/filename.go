@@ -10,7 +10,6 @@ import (
 	"sync"
 
 	"github.com/reprosign/reprosign/attest/packaging"
-	"github.com/reprosign/reprosign/attest/policy"
 )
 
 // PackageFile is a package file outside the repository, with its metadata.
@@ -19,17 +18,6 @@ type PackageFile struct {
 
 	Path   string
 	Ending string // the extension of Path, one of [Endings], or ""
-}
-
-// InspectFor is like [Repository.Inspect] for the format kind, but needs no open
-// repository.
-func InspectFor(kind policy.IndexFormat, path string) (PackageFile, error) {
-	// Inspect uses only the format, so the directory and the index name are placeholders.
-	r, err := locate("", kind, "any")
-	if err != nil {
-		return PackageFile{}, err
-	}
-	return r.Inspect(path)
 }
 
 // Inspect reads the metadata of a package, and changes nothing.

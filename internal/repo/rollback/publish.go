@@ -3,6 +3,7 @@ package rollback
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/evidence"
@@ -47,9 +48,35 @@ func (r *rollback) check(ctx context.Context) (*publish.Plan, error) {
 		return nil, r.adviseOnOutdated(err)
 	case errors.Is(err, publisher.ErrRefused) || errors.Is(err, evidence.ErrNotVerified):
 		return nil, r.adviseOnRefusal(err, plan)
-	default:
-		return plan, err
+	case err != nil:
+		return nil, err
 	}
+	for _, x := range r.indexes {
+		if err := x.checkOffers(plan); err != nil {
+			return nil, err
+		}
+	}
+	return plan, nil
+}
+
+// checkOffers refuses a publication after which clients would not get the files that the
+// rollback has shown. It passes a site that may also get the packages of other jobs.
+func (x *indexRollback) checkOffers(plan *publish.Plan) error {
+	if x.facts.Host != nil {
+		return nil
+	}
+	listed, err := plan.Packages(x.index.Name())
+	if err != nil {
+		return err
+	}
+	differences := x.plan.CompareWith(x.format, listed)
+	if len(differences) == 0 {
+		return nil
+	}
+	first := differences[0]
+	err = fmt.Errorf("for %s, the next index would offer %s instead of %s; nothing was changed",
+		x.describeSlots(first.Slot), versionOf(first.Before), versionOf(first.After))
+	return failure.Advise(err, "pass the files that clients are to get in place of the name")
 }
 
 // change returns what the rollback does to the index: it removes the bad files, and adds older

@@ -55,7 +55,12 @@ func (v *mixedVendor) refusedJob(job string, texts ...string) string {
 	if n := v.IndexDevice.Made.Load() - signatures; n != 0 {
 		v.t.Errorf("%d signatures were made, want 0", n)
 	}
-	if diff := cmp.Diff(before, filesBelow(v.t, v.in("www"))); diff != "" {
+	// Clients get new withdrawals even from a job that is refused.
+	after := filesBelow(v.t, v.in("www"))
+	const notices = "reprosign/stable/notices.json"
+	delete(before, notices)
+	delete(after, notices)
+	if diff := cmp.Diff(before, after); diff != "" {
 		v.t.Errorf("the repository has changed (-before +after):\n%s", diff)
 	}
 	return out
