@@ -20,8 +20,8 @@ func TestEveryInvariantHasATestThatCIRuns(t *testing.T) {
 		runsInCI[test.name] = test.tag == "" || test.tag == "e2e"
 	}
 
-	if n := len(regexp.MustCompile(`(?m)^\| \d+ \|`).FindAll(page, -1)); n != 25 {
-		t.Errorf("%d invariants are listed, the design has 25", n)
+	if n := len(regexp.MustCompile(`(?m)^\| \d+ \|`).FindAll(page, -1)); n != 26 {
+		t.Errorf("%d invariants are listed, the design has 26", n)
 	}
 	named := regexp.MustCompile("`(Test\\w+)`")
 	promises, _, _ := strings.Cut(string(page), "\n## ")
