@@ -19,7 +19,7 @@ import (
 
 // Both programs have a repository of 500 packages with five versions each, and take turns to add the next
 // version of one package. The package is for all architectures, so publish must change every list.
-// The target is that publish takes no longer than the tuned aptly.
+// The target is that publish takes 0.7 times as long as the tuned aptly.
 func TestBenchPublishBesideAptly(t *testing.T) {
 	const packages, versions, rounds, rebuilders = 500, 5, 9, 2
 	program := harness.BuildCommand(t, t.TempDir())

@@ -13,7 +13,7 @@ import (
 )
 
 // Both sides have a repository with five versions of each package, and take turns to add the next version of one package.
-// With 2,500 packages, the target is that publish takes no longer than its peer.
+// With 2,500 packages, the target is that publish takes 0.7 times as long as its peer.
 func TestBenchPublishBesideCreaterepo(t *testing.T) {
 	program := harness.BuildCommand(t, t.TempDir())
 	for _, files := range []int{2500, 25_000} {
