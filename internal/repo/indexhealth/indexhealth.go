@@ -43,7 +43,8 @@ func (r Repository) HostName() string { return r.expiryName() + "/host" }
 func FlagsFor(p *policy.Policy, r Repository) []string {
 	var flags []string
 	for _, suite := range p.Suites {
-		switch indexes := suite.Indexes; {
+		indexes := suite.Indexes
+		switch {
 		case suite.Name != r.Suite && len(indexes) > 0:
 			flags = []string{"--suite", r.Suite}
 		case suite.Name != r.Suite || len(indexes) == 1:

@@ -400,7 +400,8 @@ func (d *draft) chooseDate(ctx context.Context) error {
 	} else {
 		d.date = d.date.Add(time.Second)
 	}
-	switch wait := d.date.Sub(clock.Now()) - maxAhead; {
+	wait := d.date.Sub(clock.Now()) - maxAhead
+	switch {
 	case wait <= time.Second: // normally no wait; a short one if indexes come faster than one per second
 		return clock.Sleep(ctx, wait)
 	case d.Format.Undated: // an earlier index was dated ahead, or this machine's clock is behind

@@ -83,7 +83,8 @@ func (d *draft) publish(ctx context.Context) (*signindex.Result, error) {
 		prepared()
 
 		mayRedate := d.mayRedate(err)
-		switch err := d.settle(ctx, result, err, !mayRedate); {
+		err = d.settle(ctx, result, err, !mayRedate)
+		switch {
 		case err == nil:
 			return nil, d.reportPublished(ctx, result)
 		case !mayRedate:

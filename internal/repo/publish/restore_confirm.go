@@ -23,7 +23,8 @@ func (p *Plan) confirmRestores(ctx context.Context) error {
 		concerns = append(concerns, fmt.Sprintf("in %v, %s", r.step.Name(), strings.Join(r.concerns(), ", and ")))
 	}
 	text := strings.Join(concerns, "; ")
-	switch s := p.doubtful[0].step; {
+	s := p.doubtful[0].step
+	switch {
 	case s.change.AcceptsLosses:
 		s.client.Progress.Warnf("with this restore, %s", text)
 		return nil

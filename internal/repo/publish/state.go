@@ -217,7 +217,8 @@ func (x *IndexState) open(ctx context.Context) (err error) {
 	name := x.PublishedAs(x.Format)
 	var earlierNames []string
 	for _, found := range repodir.Find(x.site.Place().Dir, x.Format.Name) {
-		switch owner := signindex.OwnerOf(found, x.Format); {
+		owner := signindex.OwnerOf(found, x.Format)
+		switch {
 		case found.Name != name && owner == x.Name():
 			earlierNames = append(earlierNames, found.Name)
 		// Another index of the policy has this name, both here and in the policy.

@@ -43,7 +43,8 @@ func (r *rollback) check(ctx context.Context) (*publish.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch err := plan.Check(ctx); {
+	err = plan.Check(ctx)
+	switch {
 	case errors.Is(err, publish.ErrStale):
 		return nil, r.adviseOnOutdated(err)
 	case errors.Is(err, publisher.ErrRefused) || errors.Is(err, evidence.ErrNotVerified):

@@ -26,7 +26,8 @@ func Findings(p *policy.Policy, records []bus.HostRecord) []health.Finding {
 		publish := commands.Elsewhere(slices.Concat([]string{"publish"}, placeOf(record), indexhealth.FlagsFor(p, r))...)
 
 		f := health.Finding{Level: health.Problem, Topic: health.Index, Name: r.HostName(), Detail: record.Remote}
-		switch standing := Compare(record.Served, record.Last); {
+		standing := Compare(record.Served, record.Last)
+		switch {
 		case standing == Ahead:
 			f.Text = fmt.Sprintf("a restore has lost the index %v that clients get", r)
 			f.Advice = CatchUpAdvice(record.Lost, publish)
