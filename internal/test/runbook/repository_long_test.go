@@ -56,3 +56,25 @@ func TestLongMissingAndDamagedPackageFilesComeBack(t *testing.T) {
 	s.wantOffered(t, "hello", "1.0")
 	s.wantOffered(t, "world", "1.0")
 }
+
+func TestLongAnIndexThatTheHostRefusedIsDelivered(t *testing.T) {
+	t.Parallel()
+	s := newTestInstallation(t, options{})
+	s.server.Run(t, `git init -q --bare /srv/host.git
+cat >/srv/host.git/hooks/pre-receive <<'END'
+#!/bin/sh
+read -r old new ref
+! git diff-tree -r --root --name-only "$new" | grep -q InRelease
+END
+chmod +x /srv/host.git/hooks/pre-receive
+`+submit(s.writeSource(t, "hello", "1.0")))
+	s.server.try(t, "reprosign publish --remote git+file:///srv/host.git#pages:apt dist/hello_1.0_all.deb").want(t, 1, "hook declined")
+
+	fault := s.server.await(t, "reprosign doctor", 7, "has not arrived on its host")
+	s.server.Run(t, "rm /srv/host.git/hooks/pre-receive")
+	s.server.runAdvised(t, fault, "reprosign publish").want(t, 0)
+
+	s.server.Run(t, "git -C /srv/host.git archive pages | tar -x")
+	s.wantOffered(t, "hello", "1.0")
+	s.server.await(t, "reprosign doctor", anyStatus, "!has not arrived")
+}
