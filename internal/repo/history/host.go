@@ -71,7 +71,7 @@ func (r *record) findUnserved() map[attest.Digest]bool {
 		return nil
 	}
 	return digestsOf(filter(r.Spans, func(s Span) bool {
-		return !r.lastSpanOf(s).IsListed() && (r.isAboveOffer(s) || r.isMissingOnHost(s))
+		return (r.isAboveOffer(s) || r.isMissingOnHost(s)) && !r.lastSpanOf(s).IsListed()
 	}))
 }
 
@@ -92,9 +92,9 @@ func (r *record) isMissingOnHost(s Span) bool {
 		return r.Host.holds(other.File) || hasEvidence && r.Host.Evidence[other.SHA256]
 	}
 	isOlderWithTrace := func(other Span) bool {
-		return other.Architecture == s.Architecture && r.compare(other.File, s.File) < 0 && hasTrace(other)
+		return other.Architecture == s.Architecture && hasTrace(other) && r.compare(other.File, s.File) < 0
 	}
-	return slices.ContainsFunc(r.byPackage[s.Name], isOlderWithTrace) && !slices.ContainsFunc(r.releaseOf(s.File), hasTrace)
+	return !hasTrace(s) && slices.ContainsFunc(r.byPackage[s.Name], isOlderWithTrace) && !slices.ContainsFunc(r.releaseOf(s.File), hasTrace)
 }
 
 // servedIn returns the file that clients get now in slot (one package on one architecture),

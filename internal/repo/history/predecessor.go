@@ -27,7 +27,6 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 	// Go through the void files from the highest version down. Undoing a publication may
 	// bring back a better file, which then hides the lower void files.
 	void := filter(c.spansIn(slot), c.isVoid)
-	slices.SortFunc(void, func(a, b Span) int { return c.compare(b.File, a.File) })
 	best := c.findBest(slot)
 	reachesBeforeRecord := false
 	for _, s := range void {
@@ -56,9 +55,7 @@ func (c *choice) findPredecessor(slot Slot) *Span {
 // far, or nil. It ignores the files that had left when the slot was last discontinued.
 func (c *choice) findBest(slot Slot) *Span {
 	discontinuedAt := c.findLastDiscontinuation(slot)
-	highestFirst := c.spansIn(slot)
-	slices.SortFunc(highestFirst, func(a, b Span) int { return c.compareSpans(b, a) })
-	for _, s := range highestFirst {
+	for _, s := range c.spansIn(slot) {
 		// A file that left and returned has several spans, and only its last span counts.
 		if s.End() > discontinuedAt && s == c.lastSpanOf(s) && c.wouldBeListed(s, slot) {
 			return &s
@@ -71,15 +68,12 @@ func (c *choice) findBest(slot Slot) *Span {
 // emptied slot on purpose, or [indexrecord.Unrecorded] if there is none. A file that had
 // left by then does not return.
 func (c *choice) findLastDiscontinuation(slot Slot) int64 {
-	var last int64 = indexrecord.Unrecorded
-	for _, s := range c.spansIn(slot) {
-		// hasLeftEmpty is true if the index that dropped s listed nothing in slot.
-		hasLeftEmpty := !s.IsListed() && len(c.listedIn(slot, s.Left)) == 0
-		if hasLeftEmpty && c.wasDiscontinued(*c.lastOfferBefore(slot, s.Left)) {
-			last = max(last, s.Left)
+	for _, index := range slices.Backward(c.slot(slot).emptied) {
+		if c.wasDiscontinued(*c.lastOfferBefore(slot, index)) {
+			return index
 		}
 	}
-	return last
+	return indexrecord.Unrecorded
 }
 
 // undoArrival undoes the publication with which s entered the index.

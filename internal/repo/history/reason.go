@@ -64,12 +64,10 @@ func (c *choice) findReasons(changes []Change) []Reason {
 func (c *choice) findSkipped(change Change) []Span {
 	spans := c.spansIn(change.Slot)
 	top := c.highest(filter(spans, func(s Span) bool { return s.IsListed() || c.isBad[s.SHA256] }))
-	skipped := filter(spans, func(s Span) bool {
+	return filter(spans, func(s Span) bool {
 		isAboveTarget := change.After == nil || c.compare(s.File, *change.After) > 0
 		return top != nil && c.compare(s.File, top.File) <= 0 && isAboveTarget && !c.isBad[s.SHA256] && s == c.lastSpanOf(s)
 	})
-	slices.SortFunc(skipped, func(a, b Span) int { return c.compareSpans(b, a) })
-	return skipped
 }
 
 // whySkipped returns the cause for which the rollback does not go back to s in slot. It

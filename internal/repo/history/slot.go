@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest"
@@ -36,10 +37,17 @@ type record struct {
 	byPackage map[string][]Span
 	// firstListed maps each file to the number of the first index that listed it.
 	firstListed map[attest.Digest]int64
+	bySlot      map[Slot]*slotRecord // filled by [record.slot]
+}
+
+// slotRecord is the part of a [record] that is about one slot.
+type slotRecord struct {
+	spans   []Span  // the highest first
+	emptied []int64 // the numbers of the indexes that dropped the slot's last files, in order
 }
 
 func newRecord(h *History) *record {
-	r := &record{History: h, byPackage: map[string][]Span{}, firstListed: map[attest.Digest]int64{}}
+	r := &record{History: h, byPackage: map[string][]Span{}, firstListed: map[attest.Digest]int64{}, bySlot: map[Slot]*slotRecord{}}
 	for _, s := range h.Spans {
 		r.byPackage[s.Name] = append(r.byPackage[s.Name], s)
 		if first, known := r.firstListed[s.SHA256]; !known || s.Entered < first {
@@ -72,10 +80,29 @@ func (r *record) fits(s Span, slot Slot) bool {
 	return s.Name == slot.Package && s.Component == slot.Component && r.Format.ServesAllOf(s.Architecture, slot.Architecture)
 }
 
-// spansIn returns the spans of all files that the index has ever listed in slot.
-func (r *record) spansIn(slot Slot) []Span {
-	return filter(r.byPackage[slot.Package], func(s Span) bool { return r.fits(s, slot) })
+// slot returns the record of a slot, which the caller must not change.
+func (r *record) slot(slot Slot) *slotRecord {
+	if r.bySlot[slot] != nil {
+		return r.bySlot[slot]
+	}
+	own := &slotRecord{spans: filter(r.byPackage[slot.Package], func(s Span) bool { return r.fits(s, slot) })}
+	r.bySlot[slot] = own
+
+	slices.SortFunc(own.spans, func(a, b Span) int { return cmp.Compare(a.Entered, b.Entered) })
+	var filledUntil int64 = indexrecord.Unrecorded
+	for i, s := range own.spans {
+		filledUntil = max(filledUntil, s.End())
+		if filledUntil != math.MaxInt64 && (i+1 == len(own.spans) || own.spans[i+1].Entered > filledUntil) {
+			own.emptied = append(own.emptied, filledUntil)
+		}
+	}
+	slices.SortFunc(own.spans, func(a, b Span) int { return r.compareSpans(b, a) })
+	return own
 }
+
+// spansIn returns the spans of all files that the index has ever listed in slot, the highest
+// first. The caller must not change them.
+func (r *record) spansIn(slot Slot) []Span { return r.slot(slot).spans }
 
 // listedIn returns the files that the signed index with the given number listed in slot.
 func (r *record) listedIn(slot Slot, index int64) []Span {
@@ -98,7 +125,11 @@ func (r *record) compareSpans(a, b Span) int {
 
 // offerIn returns the highest file that is currently listed in slot, or nil.
 func (r *record) offerIn(slot Slot) *Span {
-	return r.highest(filter(r.spansIn(slot), Span.IsListed))
+	spans := r.spansIn(slot)
+	if i := slices.IndexFunc(spans, Span.IsListed); i >= 0 {
+		return new(spans[i])
+	}
+	return nil
 }
 
 // lastOfferBefore returns the last offer that slot had before the index with the given
