@@ -2,6 +2,7 @@ package remote_test
 
 import (
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -65,6 +66,15 @@ func TestADownloadOfIndexesLeavesEarlierListsAndEvidenceOnTheHost(t *testing.T) 
 		want = withHistory.with(changes)
 		delete(want, "dists/stable/"+oldList)
 		wantFiles(t, h.served(), want)
+	})
+}
+
+// An upload to a bucket replaces the record of earlier lists before it replaces the index.
+func TestADownloadOfIndexesHasTheListsOfTheServedIndex(t *testing.T) {
+	onBothHosts(t, func(t *testing.T, h *testHost) {
+		torn := withHistory.with(files{"dists/stable/Release": "SHA256:\n " + path.Base(oldList) + " 8 main/binary-all/Packages\n"})
+		h.publish(torn)
+		wantFiles(t, readFiles(t, h.download().Dir), torn.with(files{oldPackage: "", oldEvidence: ""}))
 	})
 }
 

@@ -9,6 +9,8 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/osfile"
@@ -121,23 +123,38 @@ func (c *Copy) getNeeded(ctx context.Context, names []string, e extent) (leftOut
 		return nil, err
 	}
 
-	// The first files show which lists and which evidence belong to the served indexes.
-	isIndexDigest := map[string]bool{}
-	for _, name := range matching(first, isSigned) {
-		if digest, _, err := osfile.Digest(c.path(name)); err == nil {
-			isIndexDigest[digest.String()] = true
-		}
-	}
+	// During an upload to a bucket, a list is recorded as replaced while the served index still has it.
+	isServed := c.digestsOfIndexes(first)
 	isReplaced := c.replacedLists(first)
 	var second []string
 	for _, name := range byDigest {
-		if isReplaced[name] || isEvidence(name) && !isIndexDigest[digestIn(name)] {
+		if (isReplaced[name] || isEvidence(name)) && !isServed[digestIn(name)] {
 			leftOut = append(leftOut, name)
 		} else {
 			second = append(second, name)
 		}
 	}
 	return leftOut, c.host.get(ctx, second, c.Dir)
+}
+
+// digestsOfIndexes returns the digests of the indexes among names, which are files of the
+// directory, and the digests of their lists, all in hex.
+func (c *Copy) digestsOfIndexes(names []string) map[string]bool {
+	digests := map[string]bool{}
+	for _, name := range matching(names, isSigned) {
+		if digest, _, err := osfile.Digest(c.path(name)); err == nil {
+			digests[digest.String()] = true
+		}
+		if base := path.Base(name); base != "Release" && base != "repomd.xml" {
+			continue
+		}
+		content, _ := os.ReadFile(c.path(name)) // Opening the index reports the error.
+		isSeparator := func(r rune) bool { return !unicode.Is(unicode.ASCII_Hex_Digit, r) }
+		for word := range strings.FieldsFuncSeq(string(content), isSeparator) {
+			digests[word] = true
+		}
+	}
+	return digests
 }
 
 // replacedLists returns the names of the lists that are kept for clients of earlier indexes,

@@ -63,5 +63,8 @@ var namedHostHistories = map[string]hostHistory{
 		job app=2 --dies=upload:5
 		job script=1
 		want app=2
+		job app=3 --dies=upload:6
+		job script=2
+		want app=3
 	`},
 }

@@ -3,6 +3,7 @@ package histories_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -48,9 +49,9 @@ type server struct {
 	*harness.Installation
 
 	policies     []*attest.Envelope
-	certificates map[string]signer.Certificate     // by their holders
-	retired      map[string][]*openpgp.Certificate // the earlier certificates of each holder
-	partner      policy.Rebuilder                  // may connect to the bus, but is not in the first policy
+	certificates map[string]signer.Certificate   // by their holders
+	retired      map[string][]signer.Certificate // the earlier certificates of each holder
+	partner      policy.Rebuilder                // may connect to the bus, but is not in the first policy
 	beforeSign   atomic.Pointer[func()]
 	logCopy      *ledger.Ledger
 	stops        []func()
@@ -78,7 +79,7 @@ func newServer(t *testing.T, with settings, addIndexes func(p *policy.Policy, ce
 		packages:     newPackages(t, with),
 		Installation: &harness.Installation{Dir: t.TempDir(), DSN: postgrestest.Database(t, harness.Migrate), Agents: map[string]*bus.Conn{}},
 		certificates: map[string]signer.Certificate{},
-		retired:      map[string][]*openpgp.Certificate{},
+		retired:      map[string][]signer.Certificate{},
 	}
 	s.World = evidencetest.New(t, evidencetest.Options{Rebuilders: 2, Epoch: evidencetest.Recently(time.Now()), Change: func(p *policy.Policy) {
 		s.enrolParties(p)
@@ -121,7 +122,7 @@ func (s *server) partnerKey() attest.SigningKey {
 // certify gives holder a new certificate, and retires any earlier one.
 func (s *server) certify(holder string) (fingerprint string) {
 	if old, exists := s.certificates[holder]; exists {
-		s.retired[holder] = append(s.retired[holder], old.Certificate)
+		s.retired[holder] = append(s.retired[holder], old)
 	}
 	device := &harness.Device{Private: evidencetest.Ed25519(fmt.Sprint(holder, len(s.retired[holder])))}
 	draft := openpgp.NewCertificate{UserID: holder, Created: time.Now().Add(-time.Hour).Truncate(time.Second), Lifetime: 10_000 * time.Hour}
@@ -132,7 +133,11 @@ func (s *server) certify(holder string) (fingerprint string) {
 
 // certificatesOf returns all certificates that holder has had, beginning with the current one.
 func (s *server) certificatesOf(holder string) []*openpgp.Certificate {
-	return append([]*openpgp.Certificate{s.certificates[holder].Certificate}, s.retired[holder]...)
+	all := []*openpgp.Certificate{s.certificates[holder].Certificate}
+	for _, c := range s.retired[holder] {
+		all = append(all, c.Certificate)
+	}
+	return all
 }
 
 // path returns a path in the directory in which the commands run.
@@ -200,7 +205,8 @@ func (s *server) startSigner() {
 	s.logCopy = testkit.Must(ledger.Open(ledger.Config{Directory: state, Trust: trust, Reader: ledger.OverBus(conn), Log: log}))
 	s.stops = append(s.stops, conn.Close, func() { testkit.Check(s.t, s.logCopy.Close(), book.Close()) })
 	service := testkit.Must(signer.New(signer.Config{Trust: trust, Ledger: s.logCopy, Promises: book, State: state, Files: conn, Key: s.Signer, Now: time.Now, Log: log}))
-	for _, c := range s.certificates {
+	// The manual has the signer keep the earlier keys of packages.
+	for _, c := range slices.Concat(slices.Collect(maps.Values(s.certificates)), s.retired[packageKey]) {
 		testkit.Check(s.t, service.Hold(c))
 	}
 	s.inBackground(s.logCopy.Run)

@@ -34,6 +34,8 @@ func benchGrowth(t *testing.T, perJob int) {
 			}
 			v.cpuTime(failure.OK, line)
 		}
+		// The times include Git's work on the host, and a real host packs its objects.
+		v.shell(failure.OK, "git -C host.git gc --quiet")
 	}
 
 	for _, command := range []struct {
