@@ -79,7 +79,7 @@ func NewExaminer(c ExaminerConfig) *Examiner {
 // coordinator has the level [health.Stopped], even if another replica works.
 func (e *Examiner) Findings(ctx context.Context) []health.Finding {
 	others := e.others.Findings(ctx) // first, since the signer's checkpoint can halt the log
-	return health.Merge(e.ownFindings(), others)
+	return health.Merge(e.ownFindings(), e.withCurrentHosts(ctx, others))
 }
 
 // publicFindings returns the findings for other parties and the dashboard, without details.

@@ -23,6 +23,24 @@ import (
 // examination reports its result.
 const searchWait = time.Second
 
+// hostsTimeout bounds the query of [Examiner.withCurrentHosts], which a probe may be waiting for.
+const hostsTimeout = 300 * time.Millisecond
+
+// withCurrentHosts returns cached findings with those about hosts read again, if there are any.
+// Every publication causes such a finding for a moment, and a script may run doctor right after it.
+func (e *Examiner) withCurrentHosts(ctx context.Context, cached []health.Finding) []health.Finding {
+	if !slices.ContainsFunc(cached, indexhealth.IsAboutHost) {
+		return cached
+	}
+	ctx, cancel := context.WithTimeout(ctx, hostsTimeout)
+	defer cancel()
+	hosts, err := e.config.Store.HostRecords(ctx)
+	if err != nil {
+		return cached
+	}
+	return append(slices.DeleteFunc(slices.Clone(cached), indexhealth.IsAboutHost), served.Findings(&e.config.Trust.Newest().Policy, hosts)...)
+}
+
 // examineIndexes reports on the last signed version of each index: whether its host has it,
 // when it expires, whether its key is still in the policy, which of its packages have since
 // been withdrawn or had their signing key revoked, and which released software it lacks.
@@ -58,7 +76,7 @@ func (e *Examiner) examineIndexes(ctx context.Context) ([]health.Finding, error)
 	findings := served.Findings(newest, hosts)
 	for _, x := range indexes {
 		repository := indexhealth.Repository{Suite: x.Suite, Index: x.Index}
-		remote := hostOf(hosts, bus.IndexName(repository)).Remote
+		remote := served.RemoteOf(hostOf(hosts, bus.IndexName(repository)))
 		if !x.ValidUntil.IsZero() {
 			findings = append(findings, indexhealth.OfExpiry(repository, x.Date, x.ValidUntil, time.Now()))
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/reprosign/reprosign/coordinator"
 	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/repo/indexhealth"
 	"github.com/reprosign/reprosign/internal/service/health"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
@@ -25,6 +26,7 @@ import (
 type signedIndexes struct {
 	last      []*attest.Envelope
 	signers   []string
+	hosts     []bus.HostRecord
 	files     map[attest.Digest]string
 	withdrawn []attest.Digest
 	logged    []coordinator.LoggedWithdrawal
@@ -36,7 +38,9 @@ func (s *fakeInstallation) LastSignedIndexes(context.Context) ([]*attest.Envelop
 	return s.indexes.last, nil
 }
 
-func (*fakeInstallation) HostRecords(context.Context) ([]bus.HostRecord, error) { return nil, nil }
+func (s *fakeInstallation) HostRecords(context.Context) ([]bus.HostRecord, error) {
+	return s.indexes.hosts, nil
+}
 
 func (s *fakeInstallation) WithdrawnSince(context.Context, attest.Digest) ([]attest.Digest, error) {
 	return s.indexes.withdrawn, nil
@@ -125,6 +129,23 @@ var (
 	hello = evidencetest.Package{Name: "hello", Version: "1.3", Content: "hello"}
 	world = evidencetest.Package{Name: "world", Version: "2", Content: "world"}
 )
+
+func TestAnIndexThatHasJustArrivedOnItsHostIsNoProblem(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s, e := newFakeInstallation(t, withExemptNames(t))
+		last := bus.IndexVersion{Request: attest.SHA256([]byte("request")), IsSigned: true}
+		host := bus.HostRecord{Index: bus.IndexName{Suite: evidencetest.Suite, Index: "main"}, Last: last, IsAnnounced: true}
+		s.indexes.hosts = []bus.HostRecord{host}
+		wantIndexFault(t, e, health.Problem, "has not arrived")
+
+		host.Served = last
+		s.indexes.hosts = []bus.HostRecord{host}
+		if found := e.Findings(t.Context()); slices.ContainsFunc(found, indexhealth.IsAboutHost) {
+			t.Errorf("got %+v, want no finding about the host", found)
+		}
+	})
+}
 
 func TestAnIndexWarnsOnlyInTheLastQuarterOfItsLifetime(t *testing.T) {
 	t.Parallel()

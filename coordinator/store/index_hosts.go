@@ -15,13 +15,17 @@ const maxUploads = 100
 
 // NoteUpload records that an index is on its way to its host, or has arrived there. An
 // arrival is never taken back. It forgets the uploads of the versions that a later signature
-// has replaced. Without an address, the index keeps its earlier one, because a restore may
-// have read a downloaded copy of the host.
+// has replaced. Without an address, the index gets that of the last signed version, because a
+// restore may have read a downloaded copy of the host.
 func (w *Writer) NoteUpload(ctx context.Context, u served.Upload) error {
 	return w.tx(ctx, "noting the upload of an index", func(tx pgx.Tx) error {
 		err := tx.QueryRow(ctx, `
-			SELECT COALESCE(NULLIF($3, ''), (SELECT remote FROM index_uploads WHERE suite = $1 AND index = $2 ORDER BY noted_at DESC LIMIT 1), '')`,
-			u.Index.Suite, u.Index.Index, u.Remote).Scan(&u.Remote)
+			SELECT COALESCE(NULLIF($3, ''), (
+			       SELECT remote FROM index_uploads u
+			        WHERE suite = $1 AND index = $2
+			          AND (request = $4 OR EXISTS (SELECT FROM index_progress p WHERE p.request = u.request AND p.state = 'signed' AND p.reads))
+			        ORDER BY noted_at DESC LIMIT 1), '')`,
+			u.Index.Suite, u.Index.Index, u.Remote, u.Request[:]).Scan(&u.Remote)
 		if err != nil {
 			return err
 		}

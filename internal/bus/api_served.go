@@ -30,7 +30,8 @@ type HostRecord struct {
 	Index  IndexName    `json:"index"`
 	Served IndexVersion `json:"served,omitzero"` // zero if it is not known
 	Last   IndexVersion `json:"last,omitzero"`
-	// IsAnnounced reports whether a publisher has announced the upload of Last.
+	// IsAnnounced reports whether a publisher has announced the upload of Last, and has not yet
+	// reported its arrival.
 	IsAnnounced bool   `json:"isAnnounced,omitzero"`
 	Remote      string `json:"remote,omitzero"` // empty for a directory
 	// Lost names the releases that Served lists, and that a restore has lost.

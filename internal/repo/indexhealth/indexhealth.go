@@ -37,6 +37,12 @@ func (r Repository) keyName() string       { return r.expiryName() + "/key" }
 // HostName returns the name of the finding that the host of r lacks the last signed index.
 func (r Repository) HostName() string { return r.expiryName() + "/host" }
 
+// IsAboutHost reports whether f has the [Repository.HostName] of any index.
+func IsAboutHost(f health.Finding) bool {
+	matches, _ := path.Match(Repository{Suite: "*", Index: "*"}.HostName(), f.Name) // The pattern is valid.
+	return f.Topic == health.Index && matches
+}
+
 // FlagsFor returns the flags with which publish and rollback select the repository of r among
 // the indexes of p. They include the index that shares its directory, so that one command
 // serves both apt and dnf.

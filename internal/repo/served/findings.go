@@ -29,10 +29,10 @@ func Findings(p *policy.Policy, records []bus.HostRecord) []health.Finding {
 		standing := Compare(record.Served, record.Last)
 		switch {
 		case standing == Ahead:
-			f.Text = fmt.Sprintf("a restore has lost the index %v that clients get", r)
+			f.Text = fmt.Sprintf("clients get a later index %v than the restored server knows", r)
 			f.Advice = CatchUpAdvice(record.Lost, publish)
 		case standing != Current && record.IsAnnounced:
-			f.Text = fmt.Sprintf("the last signed index %v has not arrived on its host, so clients get an earlier one", r)
+			f.Text = fmt.Sprintf("the last signed index %v has not arrived on its host, so clients get an earlier one, even if it lists withdrawn packages", r)
 			f.Advice = fmt.Sprintf("unless its job is still running, deliver it with `%s`", publish)
 		default:
 			continue

@@ -64,3 +64,11 @@ func SafeAddress(address string) string {
 	}
 	return address
 }
+
+// RemoteOf returns the address to which the last signed index was sent, or "" if none is known.
+func RemoteOf(record bus.HostRecord) string {
+	if !record.IsAnnounced && Compare(record.Served, record.Last) != Current {
+		return ""
+	}
+	return record.Remote
+}
