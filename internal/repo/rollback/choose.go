@@ -38,7 +38,10 @@ func (r *rollback) choose(ctx context.Context, targets []signindex.Target) error
 		return err
 	}
 	r.repeatLostRollbacks()
-	if err := r.checkNoReleaseIsLost(ctx); err != nil {
+	if err := r.checkNoReleaseIsLost(); err != nil {
+		return err
+	}
+	if err := r.checkNoRollbackIsLost(ctx); err != nil {
 		return err
 	}
 
@@ -180,6 +183,8 @@ func (r *rollback) openIndexes(ctx context.Context, targets []signindex.Target) 
 		}
 		if r.publishes() {
 			x.served = r.state.Indexes[i]
+		} else {
+			x.readHostRecord(ctx)
 		}
 		if x.facts.isSigned {
 			r.indexes = append(r.indexes, x)

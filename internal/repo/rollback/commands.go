@@ -90,6 +90,9 @@ func (r *rollback) findPlaceFlags(index signindex.Target) []string {
 // command may be for another machine, so it does not name this machine's configuration.
 func (r *rollback) finishCommand() string {
 	arguments := slices.Concat([]string{"rollback"}, r.arguments(), r.Index.Flags())
+	if remote := r.indexes[0].knownRemote(); remote != "" {
+		return r.Invocation.Elsewhere(append(arguments, "--remote", remote)...)
+	}
 	if place := r.findPlaceFlags(r.indexes[0].index); place != nil {
 		return r.Invocation.Here(append(arguments, place...)...)
 	}

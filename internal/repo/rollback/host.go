@@ -9,9 +9,11 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/osfile"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/indexrecord"
+	"github.com/reprosign/reprosign/internal/repo/served"
 )
 
 // readHost sets x.facts.Host if the site shows what clients get. An index can be signed but never
@@ -42,6 +44,17 @@ func (x *indexRollback) readHost(ctx context.Context) error {
 	// release.
 	return x.facts.readFiles(ctx, digestsOf(slices.Concat(host.Served, host.Carried)))
 }
+
+// readHostRecord sets x.host. The record serves only for advice, so a failure stops nothing.
+func (x *indexRollback) readHostRecord(ctx context.Context) {
+	var err error
+	if x.host, err = x.conn.HostRecord(ctx, x.publisher.Name, x.facts.index); err != nil {
+		x.Warn("cannot tell whether clients get the last signed %v: %v", x.index.Name(), err)
+	}
+}
+
+// knownRemote returns the remote to which the last signed index was sent, or "".
+func (x *indexRollback) knownRemote() string { return words.Plain(served.RemoteOf(x.host)) }
 
 // namesOnlyUnservedVersions reports whether each request has the form NAME=VERSION, and the rollback would take
 // no file away from the served indexes.

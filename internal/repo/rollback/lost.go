@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
+	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
 	"github.com/reprosign/reprosign/internal/base/words"
+	"github.com/reprosign/reprosign/internal/bus"
+	"github.com/reprosign/reprosign/internal/publisher"
 	"github.com/reprosign/reprosign/internal/repo/history"
 	"github.com/reprosign/reprosign/internal/repo/indexrecord"
 	"github.com/reprosign/reprosign/internal/repo/publish"
@@ -63,9 +67,9 @@ func (x *indexRollback) findRolledBackTo(q history.Request) []history.File {
 
 // checkNoReleaseIsLost refuses a rollback if the repository lists files of the affected packages
 // that the server has lost. The rollback would mistake the release before them for the bad one.
-func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
+func (r *rollback) checkNoReleaseIsLost() error {
 	if !r.publishes() {
-		return r.checkNoHostIsAhead(ctx)
+		return r.checkNoHostIsAhead()
 	}
 	// The usual way out is publish, but that fails while a thief's version is in the way. So a
 	// rollback of versions that are not served must pass.
@@ -110,17 +114,13 @@ func (r *rollback) checkNoReleaseIsLost(ctx context.Context) error {
 
 // checkNoHostIsAhead refuses a rollback without a repository if the server knows that a restore
 // has lost the served index. The plan would be about versions that clients no longer get.
-func (r *rollback) checkNoHostIsAhead(ctx context.Context) error {
+func (r *rollback) checkNoHostIsAhead() error {
 	for _, x := range r.indexes {
-		record, err := r.conn.HostRecord(ctx, r.publisher.Name, x.facts.index)
-		if err != nil {
-			r.Warn("cannot tell whether clients get the last signed %v: %v", x.index.Name(), err)
-		}
-		if served.Compare(record.Served, record.Last) != served.Ahead {
+		if served.Compare(x.host.Served, x.host.Last) != served.Ahead {
 			continue
 		}
-		place := publish.Place{Dir: unknownDir, Remote: words.Plain(record.Remote)}
-		err = failure.Newf(failure.Refused, "a restore of the server has lost the %v that clients get; nothing was changed", x.index.Name())
+		place := publish.Place{Dir: unknownDir, Remote: words.Plain(x.host.Remote)}
+		err := failure.Newf(failure.Refused, "clients get a later %v than the restored server knows; nothing was changed", x.index.Name())
 		return failure.Advise(err, "name the repository, so that the command sees what clients get: `%s`", r.commandFor(r.Index, place.Flags(), r.Packages))
 	}
 	return nil
@@ -162,4 +162,62 @@ func (x *indexRollback) findDisplaced() (paths []string, hasWithdrawn bool, _ er
 		paths = append(paths, cmp.Or(x.copies[s.SHA256].Path, "./"+words.Plain(s.FileName)))
 	}
 	return paths, hasWithdrawn, nil
+}
+
+// catchUpTime is how long after a restore a release may be one that the restore has lost, and
+// that somebody has submitted again.
+const catchUpTime = 7 * 24 * time.Hour
+
+// checkNoRollbackIsLost refuses a name without a version if a restore may have lost a later
+// release of that package together with its rollback. The record then has no trace of either,
+// so the repeated command would take the good release back.
+func (r *rollback) checkNoRollbackIsLost(ctx context.Context) error {
+	restored, err := r.findLastRestore(ctx)
+	if err != nil || restored.IsZero() {
+		return err
+	}
+	mayPrecedeLoss := func(release *bus.ReleaseStatus) bool { return release.Opened < restored.Add(catchUpTime) }
+	for _, q := range r.requests {
+		if q.Version != "" || q.File != nil {
+			continue
+		}
+		plans, _ := history.Choose(r.histories(), q) // The final choice reports any refusal.
+		for i, plan := range plans {
+			x := r.participants()[i]
+			if len(plan.Releases) == 0 || x.facts.Withdrawn[plan.Releases[0].SHA256] != history.NotWithdrawn {
+				continue
+			}
+			last := plan.Releases[0]
+			attempts, err := x.facts.attemptsAt(ctx, x.facts.ReleaseOf(last))
+			if err != nil {
+				return err
+			}
+			if len(attempts) == 0 || slices.ContainsFunc(attempts, mayPrecedeLoss) {
+				err := failure.Usagef("the last release of %s that the server knows is %s, but a restore may have lost a later one and its rollback; nothing was changed",
+					q.Name, words.Plain(last.SourceVersion))
+				return r.adviseNamingVersion(failure.Advise(err, "if you are repeating a rollback that clients have got already, there is nothing to do"), q.Name, last)
+			}
+		}
+	}
+	return nil
+}
+
+// findLastRestore returns when the present log began, or zero if it is the first one.
+func (r *rollback) findLastRestore(ctx context.Context) (restored attest.Time, _ error) {
+	trust, err := r.publisher.FollowPolicies(ctx)
+	if err != nil {
+		return restored, publisher.AdviseRetry(err)
+	}
+	chain, err := trust.Chain()
+	if err != nil {
+		return restored, err
+	}
+	origin := chain.Oldest().Log.Origin
+	for _, v := range chain.Since(0) {
+		if v.Log.Origin != origin {
+			origin = v.Log.Origin
+			restored = v.Issued
+		}
+	}
+	return restored, nil
 }

@@ -16,6 +16,11 @@ func (r *rollback) hintPublishing() {
 		return
 	}
 	r.Warn("nothing is published yet")
+	if r.indexes[0].knownRemote() != "" {
+		r.Hint("finish on a machine that may write to the host, which needs no admin key: `%s`", r.finishCommand())
+		r.warnOfInstalled()
+		return
+	}
 	for _, x := range r.indexes {
 		x.hintOtherTool()
 	}

@@ -116,6 +116,7 @@ type indexRollback struct {
 
 	index  signindex.Target
 	served *publish.IndexState // nil without a site
+	host   bus.HostRecord      // what the server knows in its place; zero with a site
 	format *indexformat.Format
 	copies map[attest.Digest]repodir.Package // the package files on this machine
 	facts  *rollbackFacts                    // the history of the index, from which the plan is chosen

@@ -124,8 +124,12 @@ reprosign doctor
 ` + refusesIndexes)
 
 	// The rollback is signed, but clients still get the withdrawn version.
+	hint := regexp.MustCompile("`(reprosign rollback .* --remote .*)`").FindStringSubmatch(run(`reprosign rollback reprosign-sample --reason backdoor --key $KEY 2>&1`))
+	if hint == nil {
+		t.Fatal("the rollback does not name the remote that the server knows")
+	}
 	findings := run(`touch /srv/widget/refuse
-refused reprosign rollback reprosign-sample --remote "$REMOTE" --reason backdoor --key $KEY
+refused ` + hint[1] + `
 rm /srv/widget/refuse
 refused reprosign doctor`)
 	harness.Expect(t, findings, "has not arrived on its host")

@@ -120,6 +120,20 @@ func TestE2ETheHostServesWhatWasAnnouncedInRareHistories(t *testing.T) {
 			want app=1
 			want tool=1
 		`},
+		"a repeated rollback takes nothing more back after a restore has lost it with its release": {branch, `
+			job app=1
+			job app=2
+			back-up
+			job app=3
+			job app=4
+			rollback app
+			restore-server --idle
+			doctor
+			repeat-rollback
+			want app=3
+			rollback app
+			want app=2
+		`},
 		"a rollback goes back across new keys and a partner": {branch, `
 			job app=1
 			new-key --of=packages

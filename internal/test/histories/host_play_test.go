@@ -47,13 +47,14 @@ func playOnHosts(t *testing.T, histories map[string]hostHistory, play func(p *pl
 type player struct {
 	*host
 
-	oracle   *hostOracle
-	program  program
-	taken    []string // the lines of the script so far
-	held     []*command
-	tearing  *command // the last command that has stopped during its upload to a bucket
-	isRandom bool
-	thiefs   []attest.Digest // the requests of the indexes that the thief has had signed
+	oracle       *hostOracle
+	program      program
+	taken        []string // the lines of the script so far
+	held         []*command
+	tearing      *command // the last command that has stopped during its upload to a bucket
+	isRandom     bool
+	lastRollback *command
+	thiefs       []attest.Digest // the requests of the indexes that the thief has had signed
 
 	mayBlock   bool // something has happened that may block jobs until somebody follows a hint
 	hasStopped bool // a command has died or was held
@@ -86,10 +87,13 @@ func (p *player) take(s step) {
 		p.runToCompletion(p.newJob(s), s)
 	case "rollback":
 		c := p.newRollback(s)
+		p.lastRollback = c
 		p.runToCompletion(c, s)
 		if s.has("--twice") {
 			p.runToCompletion(c.again(), step{})
 		}
+	case "repeat-rollback":
+		p.advance(p.lastRollback.again(), step{})
 	case "resume":
 		if len(p.held) > 0 { // Otherwise the command has ended before its moment.
 			c := p.held[0]
@@ -202,7 +206,11 @@ func (p *player) advance(c *command, s step) *outcome {
 	if isComplete {
 		testkit.Check(p.t, o.judgeSuccess(c.intent, before, result.output))
 	}
-	p.judgeDoctor(isComplete && c.args[0] == "publish" && c.intent.index == "")
+	hasPublishedAll := isComplete && c.args[0] == "publish" && c.intent.index == ""
+	if hasPublishedAll && strings.Contains(result.output, "held back") {
+		p.t.Fatal("the job warns of an index that it has published")
+	}
+	p.judgeDoctor(hasPublishedAll && !isResumed) // Another job may have had a later index signed meanwhile.
 	return result
 }
 

@@ -14,6 +14,7 @@ import (
 //
 //	job NAME=VERSION             CI submits a release and publishes it; takes --keep=N and --prune
 //	rollback NAME[=VERSION]      or FILE; a bare NAME means the release that clients get; takes --twice
+//	repeat-rollback              the admins run the last rollback command again, and follow no hint
 //	resume                       the command that was held first goes on
 //	refuse FILE                  the host refuses this deb from now on, or with --rpm the rpm
 //	thief [NAME=VERSION]         CI's secret publishes in a private copy; takes --remove=FILE, --empty,
