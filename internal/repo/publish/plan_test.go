@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/reprosign/reprosign/attest"
+	"github.com/reprosign/reprosign/attest/packaging"
 	"github.com/reprosign/reprosign/attest/policy"
 	"github.com/reprosign/reprosign/attest/repoindex"
 	"github.com/reprosign/reprosign/internal/base/failure"
@@ -18,13 +19,14 @@ import (
 	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
 	"github.com/reprosign/reprosign/internal/repo/remote"
+	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/served"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
 	"github.com/reprosign/reprosign/internal/test/testkit"
 )
 
 // A situation is the state of one apt index, and what the user asks for. Packages are written
-// as in "hello=1 tool=2". An index is missing if its text is empty.
+// as in "hello=1 tool=2". An index is missing if its text is empty, and a space stands for no packages.
 type situation struct {
 	isRemote       bool
 	standing       served.Standing
@@ -77,6 +79,10 @@ func (in situation) newPlan() (*Plan, error) {
 	edit, err := newEdit(x, in.change, false)
 	if err != nil {
 		return nil, err
+	}
+	for _, file := range in.change.Add {
+		tool := packaging.Description{Name: "tool", Version: "1", Architecture: "amd64"}
+		edit.packages = append(edit.packages, addedPackage{PackageFile: repodir.PackageFile{Description: tool, Path: file, Ending: ".deb"}})
 	}
 	return NewPlan(&State{Site: site, Indexes: []*IndexState{x}}, []*Edit{edit})
 }
@@ -165,6 +171,16 @@ func TestPlans(t *testing.T) {
 			want: []string{"supersede"}, message: "the publisher's secret may be stolen",
 		},
 		{
+			name: "a remote keeps what a thief has removed",
+			in:   situation{isRemote: true, standing: served.Behind, served: "hello=1", signed: " ", signedFields: "X-Reprosign-Keep: 1\n"},
+			want: []string{"supersede"},
+		},
+		{
+			name: "a file that the job brings along is no thief's",
+			in:   situation{isRemote: true, standing: served.Behind, served: "hello=1", signed: "hello=1 tool=1", ignored: "tool=1", change: addsTool},
+			want: []string{"supersede"},
+		},
+		{
 			name: "a remote drops what is withdrawn",
 			in:   situation{isRemote: true, standing: served.Current, served: "hello=1 hello=2", withdrawn: "hello=2"},
 			want: []string{"drop hello_2_amd64.deb"}, message: "because alice has withdrawn it: crashes",
@@ -186,6 +202,16 @@ func TestPlans(t *testing.T) {
 			name: "a restore asks before clients lose a package",
 			in:   situation{standing: served.Behind, served: "hello=1 tool=1", signed: "hello=1", change: Change{Restore: true}},
 			want: []string{"ask"}, message: "lacks tool 1",
+		},
+		{
+			name: "a restore asks before it serves an empty index",
+			in:   situation{standing: served.Behind, served: "hello=1", signed: " ", change: Change{Restore: true}},
+			want: []string{"ask"}, message: "lacks hello 1",
+		},
+		{
+			name: "a restore of a remote asks before it changes a field",
+			in:   situation{isRemote: true, standing: served.Behind, served: "hello=1", signed: "hello=1", signedFields: "Label: x\n", change: Change{Restore: true}},
+			want: []string{"ask"}, message: "changes Label",
 		},
 		{
 			name: "a restore leaves out what is withdrawn",

@@ -3,6 +3,7 @@ package publish
 import (
 	"fmt"
 	"path"
+	"path/filepath"
 	"slices"
 
 	"github.com/reprosign/reprosign/attest/deb822"
@@ -87,9 +88,12 @@ func (r *remoteSite) start(s *Step) error {
 		}
 	}
 	s.Carry = slices.DeleteFunc(slices.Clone(s.Carried), rollsBack) // It would push out the version that is to stay.
-	if len(s.Ignored) > 0 && !s.change.IsRollback {
+	isAdded := func(name string) bool {
+		return slices.ContainsFunc(s.packages, func(p addedPackage) bool { return filepath.Base(p.Path) == name })
+	}
+	if ignored := slices.DeleteFunc(baseNamesOf(s.Ignored), isAdded); len(ignored) > 0 && !s.change.IsRollback {
 		s.say.Warnf("ignoring %s of the last signed %v, because %v does not have %s; if no job of yours has failed, the publisher's secret may be stolen (docs/operate/stolen-key.md#a-thiefs-index)",
-			words.Count(len(s.Ignored), "file"), s.Name(), s.place, signindex.AbbreviateList(baseNamesOf(s.Ignored)))
+			words.Count(len(ignored), "file"), s.Name(), s.place, signindex.AbbreviateList(ignored))
 	}
 	return nil
 }

@@ -116,16 +116,6 @@ func TestE2EAnAddressInPlaceOfADirectoryLeadsToTheFlagRemote(t *testing.T) {
 	v.shell(failure.Refused, "reprosign publish store:packages 1.1/*", "pass it as --remote store:packages")
 }
 
-func TestE2EAJobTakesNeitherFieldsNorRemovalsFromAThiefsIndex(t *testing.T) {
-	t.Parallel()
-	v := newBranchVendor(t, "1.0", "1.1")
-	v.shell(failure.OK, job("1.0"))
-	v.asThief(`reprosign publish private --field Label=x --yes --keep 1 $(for f in 1.0/*; do echo --remove "$f"; done)`)
-	v.shell(failure.OK, job("1.1")+" 2>&1 | tee printed && ! grep warning printed", "hello: 1.0 -> 1.1 (amd64)")
-	v.wantServed("1.0 1.1")
-	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")
-}
-
 func TestE2EARefusedIndexHoldsBackTheOtherIndexUntilItIsNamed(t *testing.T) {
 	t.Parallel()
 	v := newBranchVendor(t, "1.0", "1.1")

@@ -128,15 +128,6 @@ func TestE2EARestoreDoesNotServeAThiefsFields(t *testing.T) {
 	v.wantHello("1.1 1.2")
 }
 
-func TestE2EARestoreDoesNotServeAThiefsEmptyIndex(t *testing.T) {
-	t.Parallel()
-	v := newRestoringVendor(t, "1.0", "1.1")
-	v.withoutUpload(`reprosign publish private $(for f in 1.0/*; do echo --remove "$f"; done)`)
-	out := v.refusedJob(restoringJob("1.1"), "lacks hello 1.0 (amd64)", "would lose hello 1.0 (amd64)", "would lose hello 1.0-1 (x86_64)")
-	v.shell(failure.OK, v.hintedCommand(out, "--supersede"))
-	v.wantHello("1.0 1.1")
-}
-
 func TestE2EARestoreAsksAtATerminalAndAdoptsOnlyTheIndexThatItHasShown(t *testing.T) {
 	t.Parallel()
 	p := newPublisherFixture(t, harness.StartRepository(t, attest.IndexReport, harness.Options{}))
@@ -163,17 +154,6 @@ func TestE2EARestoreAsksAtATerminalAndAdoptsOnlyTheIndexThatItHasShown(t *testin
 	}
 	testkit.Check(t, restore(func() bool { return true }))
 	harness.Expect(t, string(testkit.Must(os.ReadFile(p.releaseFile()))), "Description: second\n")
-}
-
-func TestE2EARestoreOfARemoteIsReviewedToo(t *testing.T) {
-	t.Parallel()
-	v := newMixedVendor(t, attest.IndexAll)
-	v.release("1.0")
-	v.shell(failure.OK, "mkdir www && reprosign publish --remote www 1.0/*")
-	v.withoutUpload("reprosign publish private --field Label=x --yes")
-	out := v.refusedJob("reprosign publish --remote www --restore", `compared with www, the last signed index apt of suite stable changes Label`)
-	v.shell(failure.OK, v.hintedCommand(out, "--supersede"))
-	v.shell(failure.OK, "! grep Label www/dists/stable/InRelease")
 }
 
 func TestE2EARestoreOnAWipedHostNeedsAConfirmation(t *testing.T) {

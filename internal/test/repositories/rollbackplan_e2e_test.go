@@ -13,10 +13,12 @@ import (
 	"github.com/reprosign/reprosign/attest"
 	"github.com/reprosign/reprosign/attest/evidence/evidencetest"
 	"github.com/reprosign/reprosign/internal/base/failure"
+	"github.com/reprosign/reprosign/internal/base/words"
 	"github.com/reprosign/reprosign/internal/bus"
 	"github.com/reprosign/reprosign/internal/client/query"
 	"github.com/reprosign/reprosign/internal/test/harness"
 	"github.com/reprosign/reprosign/internal/test/testkit"
+	"github.com/reprosign/reprosign/signer/key"
 )
 
 // newVendorWith returns a vendor who has released some versions, and has published none.
@@ -141,4 +143,34 @@ func TestE2EAnIndexFollowsARollbackToAReleaseThatItHasNeverListed(t *testing.T) 
 	v.shell(failure.OK, "cp 1.1/*.rpm . && "+v.hintedCommand(lacking, "copy it into"), "hello 1.1-1 is chosen because the other index gets that release")
 	v.wantHello("1.1")
 	v.wantFromDnf("1.1")
+}
+
+func TestE2EARollbackDoesNotWithdrawTheFixOfAnInterruptedRun(t *testing.T) {
+	t.Parallel()
+	v := newVendorWith(t, "1.0", "1.1", "1.1.1")
+	v.shell(failure.OK, "reprosign publish www --keep all 1.0/*.deb 1.1/*.deb")
+	v.IndexDevice.Fail(key.ErrLocked)
+	v.KillAt(t, "device is locked", "publish", "www", "1.1.1/hello_1.1.1_amd64.deb", "1.1.1/hello-data_1.1.1_all.deb")
+	v.IndexDevice.Recover()
+
+	refused := v.output(failure.Usage, "reprosign rollback hello --dir www"+bothAdmins, "an interrupted run was about to publish 1.1.1")
+	v.wantWithdrawn()
+
+	v.shell(failure.OK, v.hintedCommand(refused, "if 1.1 is the bad version"))
+	v.wantWithdrawn("1.1")
+	v.shell(failure.OK, `test "$(sed -n 's/^Version: //p' www/dists/stable/main/binary-amd64/Packages | sort -u | xargs)" = '1.0 1.1.1'`)
+}
+
+func TestE2EARollbackIsRefusedIfTheIndexWouldDifferFromItsPlan(t *testing.T) {
+	t.Parallel()
+	v := newVendorWith(t, "1.0", "1.1", "1.2")
+	v.shell(failure.OK, "for version in 1.0 1.1 1.2; do reprosign publish www --keep all $version/*; done")
+	v.shell(failure.Denied, "reprosign rollback hello --dir www", "from 1.2 to 1.1") // The server's record is complete now.
+	v.shell(failure.OK, "psql -q "+words.Shell(v.DSN)+` -c "DELETE FROM reprosign.index_spans WHERE version LIKE '1.1%'"`)
+
+	v.shell(failure.Failed, "reprosign rollback hello --dir www"+bothAdmins, "the next index would offer 1.1 instead of 1.0", "pass the files")
+	v.wantWithdrawn()
+
+	v.shell(failure.OK, "reprosign rollback 1.1/* --dir www"+bothAdmins)
+	v.wantHello("1.0 1.1")
 }
