@@ -339,6 +339,7 @@ func (a *app) explainLoss(r backup.Restored) {
 	a.Printf("  3. new, extended and revoked signing keys: give each restored signer the newest files in certificates/")
 	a.Printf("  4. unfinished releases, which are paused: when all signers run, reprosign restore --resume%s", dirFlag(r.Place))
 	a.Printf("  5. releases: submit those that reprosign doctor or publish names, unless they are withdrawn, and publish each repository")
+	a.Printf("  6. rollbacks of the releases that you have just submitted again")
 }
 
 func (a *app) listRevocations(r backup.Restored) {

@@ -85,7 +85,7 @@ func (l *Lost) recordEvidenceCheckpoint(decision *evidence.Sigstore, policies []
 func checkExist(paths []string) error {
 	for _, path := range paths {
 		if _, err := os.Stat(path); err != nil {
-			return failure.Usagef("--evidence: %w", err)
+			return failure.Advise(failure.Usagef("--evidence: %w", err), "for a repository in a bucket or on a branch, pass --remote in place of --evidence")
 		}
 	}
 	return nil

@@ -100,8 +100,8 @@ func warnIfLost(ctx context.Context, c *publisher.Client, path string) {
 // WarnOfLost warns that a restore from backup has lost the published index n. The signer's
 // verdict on the next index then names the packages whose decisions were lost too.
 func WarnOfLost(progress publisher.Progress, n Name) {
-	progress.Warnf("the log does not have the published %v; if the installation was restored from a backup, later decisions are lost: "+
-		"for each package that is reported as refused or uncovered, submit its source again", n)
+	progress.Warnf("the log does not have the published %v, as after a restore from a backup; "+
+		"if a package is now reported as refused or uncovered, submit its source again", n)
 }
 
 // earlierEvidence returns the evidence of an earlier signature on the index file, or nil if
