@@ -53,10 +53,35 @@ func (s *Step) missesWithdrawal(ctx context.Context) bool {
 }
 
 // adviseOnLoss adds to refusal the steps that bring a restored server up to what the site serves,
-// and reports whether there are any. The signer refuses a served package if the restore has lost
-// its release, or the rollback to it.
+// and reports whether there are any.
 func adviseOnLoss(refusal error, refused []*draft) (isLost bool, _ error) {
-	var releases, rolledBack []string
+	releases, rolledBack := findLoss(refused)
+	// The advice that is added last is printed first.
+	if len(rolledBack) > 0 {
+		refusal = failure.Advise(refusal, "a restore of the server has lost a rollback; an admin repeats it with `%s`, which withdraws nothing; then repeat this command",
+			refused[0].rollbackCommand(rolledBack))
+	}
+	return len(rolledBack)+len(releases) > 0, adviseSubmitting(refusal, releases)
+}
+
+// AdviseOnLostReleases adds a first hint to refusal if the signer has refused served packages
+// because a restore has lost their releases. They block a rollback of any other package.
+func (p *Plan) AdviseOnLostReleases(refusal error) error {
+	releases, _ := findLoss(p.refused())
+	return adviseSubmitting(refusal, releases)
+}
+
+func adviseSubmitting(refusal error, sources []string) error {
+	if len(sources) == 0 {
+		return refusal
+	}
+	return failure.Advise(refusal, "a restore of the server has lost the refused versions of %s; submit them again, or repeat the jobs that did so; then repeat this command",
+		words.Plain(words.And(sources)))
+}
+
+// findLoss examines the served packages that the signer has refused. It returns the sources of
+// those whose release a restore has lost, and the names of those whose rollback it has lost.
+func findLoss(refused []*draft) (releases, rolledBack []string) {
 	for _, d := range refused {
 		if !d.Standing.IsLost() || d.result == nil || d.result.Verdict == nil {
 			continue
@@ -74,16 +99,7 @@ func adviseOnLoss(refusal error, refused []*draft) (isLost bool, _ error) {
 	}
 	slices.Sort(releases)
 	slices.Sort(rolledBack)
-	// The advice that is added last is printed first.
-	if len(rolledBack) > 0 {
-		refusal = failure.Advise(refusal, "a restore of the server has lost a rollback; an admin repeats it with `%s`, which withdraws nothing; then repeat this command",
-			refused[0].rollbackCommand(slices.Compact(rolledBack)))
-	}
-	if len(releases) > 0 {
-		refusal = failure.Advise(refusal, "a restore of the server has lost the refused versions of %s; submit them again, or repeat the jobs that did so; then repeat this command",
-			words.Plain(words.And(slices.Compact(releases))))
-	}
-	return len(rolledBack)+len(releases) > 0, refusal
+	return slices.Compact(releases), slices.Compact(rolledBack)
 }
 
 // isBelowSigned reports whether the last signed index has a higher version of e's package than

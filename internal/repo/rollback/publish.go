@@ -48,7 +48,7 @@ func (r *rollback) check(ctx context.Context) (*publish.Plan, error) {
 	case errors.Is(err, publish.ErrStale):
 		return nil, r.adviseOnOutdated(err)
 	case errors.Is(err, publisher.ErrRefused) || errors.Is(err, evidence.ErrNotVerified):
-		return nil, r.adviseOnRefusal(err, plan)
+		return nil, plan.AdviseOnLostReleases(r.adviseOnRefusal(err, plan))
 	case err != nil:
 		return nil, err
 	}

@@ -134,6 +134,16 @@ func TestE2ETheHostServesWhatWasAnnouncedInRareHistories(t *testing.T) {
 			rollback app
 			want app=2
 		`},
+		"a rollback leads to another product's release that a restore has lost": {branch, `
+			job app=1
+			job app=2
+			back-up
+			job tool=1
+			restore-server --idle
+			rollback app=2
+			want app=1
+			want tool=1
+		`},
 		"a rollback goes back across new keys and a partner": {branch, `
 			job app=1
 			new-key --of=packages

@@ -188,6 +188,9 @@ func (p *player) parseAdvice(line string, failed *intent) *command {
 	if at := slices.Index(args, served.Placeholder); at >= 0 {
 		args[at] = p.address
 	}
+	if at := slices.Index(args, "DIR"); at >= 0 { // The restore has read a copy of the host.
+		args = slices.Replace(args, at, at+1, "--remote", p.address)
+	}
 	i := &intent{isAdvised: true}
 	if at := slices.Index(args, "--index"); at >= 0 {
 		i.index = args[at+1]
