@@ -3,6 +3,7 @@ package repodir
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -217,16 +218,18 @@ func readLists(release *repoindex.Release, open OpenList) ([]indexEntry, error) 
 	return slices.Compact(packages), nil
 }
 
+// readList verifies the list's digest, because a list that is cut off can still be parsed.
 func readList(f repoindex.File, open OpenList) (packages []indexEntry, _ error) {
 	list, err := open(f)
 	if err != nil {
 		return nil, err
 	}
 	defer list.Close()
-	for paragraphs := deb822.NewReader(list); ; {
+	hash := sha256.New()
+	for paragraphs := deb822.NewReader(io.TeeReader(list, hash)); ; {
 		p, err := paragraphs.Next()
 		if errors.Is(err, io.EOF) {
-			return packages, nil
+			break
 		}
 		if err != nil {
 			return nil, err
@@ -235,6 +238,10 @@ func readList(f repoindex.File, open OpenList) (packages []indexEntry, _ error) 
 			name: p.Get("Package"), architecture: p.Get("Architecture"), version: p.Get("Version"), file: p.Get("Filename"), size: p.Get("Size"), text: paragraph(p),
 		})
 	}
+	if attest.Digest(hash.Sum(nil)) != f.SHA256 {
+		return nil, errors.New("the list does not match its checksum in Release")
+	}
+	return packages, nil
 }
 
 func readRelease(dir string) (*repoindex.Release, error) {

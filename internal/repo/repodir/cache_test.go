@@ -143,3 +143,17 @@ func TestADamagedListIsFoundAlthoughItsIndexIsCached(t *testing.T) {
 		}
 	})
 }
+
+func TestAListThatIsCutOffIsNotTakenForAnEmptyOne(t *testing.T) {
+	t.Parallel()
+	forFormatsWithLists(t, func(t *testing.T, kind policy.IndexFormat, files []string) {
+		r := publishFiles(t, t.TempDir(), kind, files...)
+		x, _ := parseCurrent(r)
+		for _, list := range x.Lists {
+			testkit.Check(t, os.Truncate(r.inIndexes(currentLink, list.Name), 0))
+		}
+		if err := r.Discard(); !errors.Is(err, ErrDamaged) {
+			t.Errorf("got %v, want ErrDamaged", err)
+		}
+	})
+}
