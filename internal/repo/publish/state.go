@@ -20,6 +20,7 @@ import (
 	"github.com/reprosign/reprosign/internal/repo/evidencedir"
 	"github.com/reprosign/reprosign/internal/repo/evidencelayout"
 	"github.com/reprosign/reprosign/internal/repo/indexformat"
+	"github.com/reprosign/reprosign/internal/repo/remote"
 	"github.com/reprosign/reprosign/internal/repo/repodir"
 	"github.com/reprosign/reprosign/internal/repo/served"
 	"github.com/reprosign/reprosign/internal/repo/signindex"
@@ -158,11 +159,9 @@ func (s *State) read(ctx context.Context) error {
 		if err := x.readSite(); err != nil {
 			return err
 		}
-		if err := x.compare(ctx); err != nil {
+		if err := x.readServer(ctx); err != nil {
 			return err
 		}
-		x.IsWitness = x.Standing.IsLost()
-		x.readSigned(ctx)
 	}
 	return s.Site.completeState(ctx, s)
 }
@@ -316,6 +315,22 @@ func (x *IndexState) readSite() (err error) {
 	}
 	x.Served.Packages, err = x.repo.Packages()
 	return err
+}
+
+// readServer sets the fields that describe the last signed index. The coordinators delete an
+// index when the next one is signed, so it starts again if that happens during the download.
+func (x *IndexState) readServer(ctx context.Context) error {
+	for range maxStarts {
+		if err := x.compare(ctx); err != nil {
+			return err
+		}
+		x.IsWitness = x.Standing.IsLost()
+		x.readSigned(ctx)
+		if !errors.Is(x.signedFault, remote.ErrChanged) {
+			break
+		}
+	}
+	return nil
 }
 
 // compare sets x.Last and x.Standing.
