@@ -148,6 +148,7 @@ func (x *indexRollback) findHigherFiles(c history.Change) []history.File {
 			files = append(files, s.File)
 		}
 	}
+	slices.SortFunc(files, func(a, b history.File) int { return x.format.CompareVersions(a.Version, b.Version) })
 	return files
 }
 

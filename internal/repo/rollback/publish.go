@@ -77,7 +77,8 @@ func (x *indexRollback) checkOffers(plan *publish.Plan) error {
 	first := differences[0]
 	err = fmt.Errorf("for %s, the next index would offer %s instead of %s; nothing was changed",
 		x.describeSlots(first.Slot), versionOf(first.Before), versionOf(first.After))
-	return failure.Advise(err, "pass the files that clients are to get in place of the name")
+	return failure.Advise(err, "the server's record of the index may be wrong; a new index corrects it, so run `%s`, and then repeat this command",
+		x.publishCommand(removeFlags(x.plan.Leaving)...))
 }
 
 // change returns what the rollback does to the index: it removes the bad files, and adds older

@@ -234,12 +234,12 @@ func (x *indexRollback) describeVersions(source string, files []history.File) st
 	return strings.Join(versions, " and ")
 }
 
-// offeredBadFiles returns the bad and withdrawn files that machines get now. If there are none,
-// it returns a file of each bad release that machines may have installed.
+// offeredBadFiles returns the files that machines get now, and that the rollback takes away. If
+// there are none, it returns a file of each bad release that machines may have installed.
 func (x *indexRollback) offeredBadFiles() []history.File {
 	var files []history.File
 	for _, c := range x.plan.Offers {
-		if c.Before != nil && (slices.Contains(x.plan.Bad, *c.Before) || x.facts.Withdrawn[c.Before.SHA256] != history.NotWithdrawn) {
+		if c.Before != nil && (slices.Contains(x.plan.Bad, *c.Before) || slices.Contains(x.plan.Leaving, *c.Before)) {
 			files = append(files, *c.Before)
 		}
 	}

@@ -164,13 +164,15 @@ func TestE2EARollbackDoesNotWithdrawTheFixOfAnInterruptedRun(t *testing.T) {
 func TestE2EARollbackIsRefusedIfTheIndexWouldDifferFromItsPlan(t *testing.T) {
 	t.Parallel()
 	v := newVendorWith(t, "1.0", "1.1", "1.2")
-	v.shell(failure.OK, "for version in 1.0 1.1 1.2; do reprosign publish www --keep all $version/*; done")
-	v.shell(failure.Denied, "reprosign rollback hello --dir www", "from 1.2 to 1.1") // The server's record is complete now.
-	v.shell(failure.OK, "psql -q "+words.Shell(v.DSN)+` -c "DELETE FROM reprosign.index_spans WHERE version LIKE '1.1%'"`)
+	v.shell(failure.OK, "reprosign publish www --keep all 1.[012]/*.deb")
+	v.shell(failure.Denied, "reprosign rollback hello=1.1 --dir www") // The server's record is complete now.
+	v.shell(failure.OK, "psql -q "+words.Shell(v.DSN)+` -c "DELETE FROM reprosign.index_spans WHERE version = '1.2'"`)
 
-	v.shell(failure.Failed, "reprosign rollback hello --dir www"+bothAdmins, "the next index would offer 1.1 instead of 1.0", "pass the files")
+	const rollback = "reprosign rollback hello=1.1 --dir www" + bothAdmins
+	refused := v.output(failure.Failed, rollback, "the next index would offer 1.2 instead of 1.0")
 	v.wantWithdrawn()
 
-	v.shell(failure.OK, "reprosign rollback 1.1/* --dir www"+bothAdmins)
-	v.wantHello("1.0 1.1")
+	v.shell(failure.OK, v.hintedCommand(refused, "a new index corrects it"))
+	v.shell(failure.OK, rollback, "offers hello 1.2")
+	v.wantWithdrawn("1.1")
 }

@@ -70,7 +70,7 @@ chmod +x /srv/host.git/hooks/pre-receive
 `+submit(s.writeSource(t, "hello", "1.0")))
 	s.server.try(t, "reprosign publish --remote git+file:///srv/host.git#pages:apt dist/hello_1.0_all.deb").want(t, 1, "hook declined")
 
-	fault := s.server.await(t, "reprosign doctor", 7, "has not arrived on its host")
+	fault := s.server.await(t, "reprosign doctor", 1, "has not arrived on its host")
 	s.server.Run(t, "rm /srv/host.git/hooks/pre-receive")
 	s.server.runAdvised(t, fault, "reprosign publish").want(t, 0)
 
