@@ -57,7 +57,7 @@ func TestE2EARestoreUndoesNoRollbackAndNoPolicyThatTheRemoteHas(t *testing.T) {
 	harness.Expect(t, refusal, "the repository has policy 2, which the coordinator has lost")
 	// The refused job has given the repository's withdrawal back to the coordinator.
 	harness.Expect(t, run("reprosign explain packages/*_1.3_all.deb 2>&1 || true"), "backdoor")
-	run(`reprosign rollback reprosign-sample --remote "$REMOTE" --reason crashes --key $KEY
+	run(`reprosign rollback reprosign-sample=1.2 --remote "$REMOTE" --reason crashes --key $KEY
 served reprosign/stable/trust.json | cmp - served.json`)
 
 	drop := regexp.MustCompile("`(reprosign restore --in-place .*?)`").FindStringSubmatch(refusal)[1]

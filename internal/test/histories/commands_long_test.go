@@ -50,6 +50,7 @@ type commandDriver struct {
 	*customers
 
 	handWritten int // counts the indexes of the step sign
+	isRestored  bool
 }
 
 // rootOf returns the directory that is published for an index, below the working directory.
@@ -94,6 +95,7 @@ func (d *commandDriver) take(s step) outcome {
 		d.backUp()
 	case "restore-server":
 		d.restore()
+		d.isRestored = true
 	default:
 		d.t.Fatalf("unknown step %q", s.verb)
 	}
@@ -219,9 +221,21 @@ func (d *commandDriver) argumentsOf(s step) []string {
 		return d.store(s.files...)
 	}
 	if s.release.version == (version{}) {
-		return []string{s.release.source}
+		return []string{d.completeName(s)}
 	}
 	return []string{s.release.source + "=" + d.format.spell(s.release.version)}
+}
+
+// completeName returns the bare name of s, or the name with a version if the command asks for
+// that after a restore.
+func (d *commandDriver) completeName(s step) string {
+	if d.isRestored {
+		asked := d.run(append(d.commandFor(s, "rollback"), s.release.source)...).output
+		if match := regexp.MustCompile(`(?s)a restore may have lost .*?reprosign rollback '?([^' ]+)`).FindStringSubmatch(asked); match != nil {
+			return match[1]
+		}
+	}
+	return s.release.source
 }
 
 func (d *commandDriver) countersign() {

@@ -22,7 +22,7 @@ func TestE2ETheQuickStartOfAReleasedVersionReleasesAndRollsBack(t *testing.T) {
 		harness.Expect(t, q.Run(t, "reprosign list --state withdrawn"), "1.2.0")
 
 		// The recorded rollback is finished, so repeating it changes nothing.
-		harness.Expect(t, q.rollBack(t), "nothing to roll back")
+		harness.Expect(t, q.rollBack(t, "widget"), "nothing to roll back")
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0")
 
 		q.release(t, "1.3.0")
@@ -33,7 +33,7 @@ func TestE2ETheQuickStartOfAReleasedVersionReleasesAndRollsBack(t *testing.T) {
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0 1.3.0")
 
 		// This rollback must pass over the withdrawn version 1.2.0.
-		harness.Expect(t, q.rollBack(t), "`gh release delete --repo github.com/example/widget -- v1.3.0`")
+		harness.Expect(t, q.rollBack(t, "widget"), "`gh release delete --repo github.com/example/widget -- v1.3.0`")
 		harness.Expect(t, q.Run(t, "! reprosign verify --dir dist/1.3.0"), "withdrawn, according to the server")
 		harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0")
 		q.Run(t, verifyQuickStart)
@@ -104,8 +104,8 @@ func (q quickStart) release(t *testing.T, version string) {
 	q.Run(t, "version="+version+"\n"+releaseWidget)
 }
 
-// rollBack takes widget back in both indexes, and returns what the command printed.
-func (q quickStart) rollBack(t *testing.T) string {
+// rollBack takes a release back in both indexes, and returns what the command printed.
+func (q quickStart) rollBack(t *testing.T, release string) string {
 	t.Helper()
-	return q.Run(t, `reprosign rollback widget --dir repo --reason broken --timeout "$timeout"`)
+	return q.Run(t, "reprosign rollback "+release+` --dir repo --reason broken --timeout "$timeout"`)
 }

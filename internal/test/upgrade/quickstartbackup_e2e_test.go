@@ -31,6 +31,6 @@ func TestE2ETheQuickStartsBackupOfAReleasedVersionReplacesTheServer(t *testing.T
 	q.release(t, "1.3.0")
 	harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0 1.3.0")
 
-	q.rollBack(t)
+	q.rollBack(t, "widget=1.3.0")
 	harness.WantWidgetVersions(t, q.Machine, "repo", "1.0.0 1.1.0")
 }
