@@ -100,7 +100,7 @@ func warnIfLost(ctx context.Context, c *publisher.Client, path string) {
 // WarnOfLost warns that a restore from backup has lost the published index n. The signer's
 // verdict on the next index then names the packages whose decisions were lost too.
 func WarnOfLost(progress publisher.Progress, n Name) {
-	progress.Warnf("the log does not have the published %v, as after a restore from a backup; "+
+	progress.Warnf("the log does not have the published %v, as when the server was restored from a backup; "+
 		"if a package is now reported as refused or uncovered, submit its source again", n)
 }
 
