@@ -115,11 +115,11 @@ test-race: ## Run the signing cycles and the tests of the signer and the log wit
 	@GO="$(GO)" RACE=1 .ci/test -timeout 10m ./internal/test/cycle ./signer ./coordinator/sequencer
 
 # Each test runs an installation, whose requests time out without CPU. So only one package runs for
-# each core, with three tests at a time.
+# each core, with two tests at a time.
 .PHONY: test-e2e
 test-e2e: ## Test crashes, replicas, restores, the first guide and upgrades; RACE=1 as above
 	@.ci/setup e2e
-	@$(TEST) -p $$(nproc) -parallel 3 -timeout 1h -tags e2e -run '^TestE2E' $$(.ci/packages TestE2E)
+	@$(TEST) -p $$(nproc) -parallel 2 -timeout 1h -tags e2e -run '^TestE2E' $$(.ci/packages TestE2E)
 
 .PHONY: test-long
 test-long: ## Run the remaining tests, and every fuzz target for FUZZTIME; PARTS="guides fuzz" runs only these parts

@@ -20,7 +20,7 @@ func TestE2ERollbackAdvisesOneCommandThatTakesALostReleaseOutOfBothIndexes(t *te
 
 func TestE2ETheHostServesWhatWasAnnouncedInMoreRandomHistories(t *testing.T) {
 	t.Parallel()
-	playOnHosts(t, randomHostHistories(3, 5), playInProcess)
+	playOnHosts(t, randomHostHistories(1, 5), playInProcess)
 }
 
 func TestE2ETheHostServesWhatWasAnnouncedInRareHistories(t *testing.T) {

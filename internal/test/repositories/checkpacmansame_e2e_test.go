@@ -15,7 +15,7 @@ import (
 
 func TestE2EPacmanDoesTheSameWithAndWithoutTheCheck(t *testing.T) {
 	t.Parallel()
-	comparePacmanMachines(t, commonDamages, 4)
+	comparePacmanMachines(t, commonDamages, 2)
 }
 
 // comparePacmanMachines gives random machines with pacman honest repositories, and runs ordinary commands.

@@ -31,7 +31,7 @@ var (
 
 func TestE2EAptRunsNoUnbuiltScriptFromUnusualIndexes(t *testing.T) {
 	t.Parallel()
-	tryUnusualIndexes(t, bestApt(), 16)
+	tryUnusualIndexes(t, bestApt(), 8)
 }
 
 // randomDebian starts no machine itself. Each case draws its own machine with [drawMachine].

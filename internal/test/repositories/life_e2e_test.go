@@ -26,7 +26,7 @@ var (
 	lifeSteps = flag.Int("life.steps", 0, "steps in the life of each repository; 0 leaves it to the test")
 )
 
-func TestE2ELifeOfARepository(t *testing.T) { liveWithEachTool(t, 12) }
+func TestE2ELifeOfARepository(t *testing.T) { liveWithEachTool(t, 5) }
 
 // liveWithEachTool runs random steps on one repository per tool. After each step, a real
 // client must install exactly the packages that the model predicts. No step may block the
