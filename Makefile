@@ -112,7 +112,7 @@ test: ## Run the unit tests and one signing cycle of each kind; RACE=1 adds the 
 .PHONY: test-race
 test-race: ## Run the signing cycles and the tests of the signer and the log with the race detector
 	@.ci/setup test
-	@GO="$(GO)" RACE=1 .ci/test -timeout 10m ./internal/test/cycle ./signer ./coordinator/sequencer
+	@GO="$(GO)" RACE=all .ci/test -timeout 10m ./internal/test/cycle ./signer ./coordinator/sequencer
 
 # Each test runs an installation, whose requests time out without CPU. So only one package runs for
 # each core, with two tests at a time.
